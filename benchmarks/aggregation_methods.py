@@ -104,7 +104,7 @@ def edgetrain_round(paths: Sequence[Path]) -> Float:
         sink, out = FileSink(partial), FileSink(model)
         form, weight, specs = _tile(paths, sink)
         make_next_model([FileSource(partial)], FileSource(base), specs, weight, form, FedAvg(1.0), out.write)
-        begin = len(weights.header_bytes(specs))
+        begin = len(weights.encode_header(specs))
         return np.fromfile(model, np.float32, COMPARED, offset=begin)
 
 
@@ -117,7 +117,7 @@ def _tile(paths: Sequence[Path], sink: Any) -> Any:
 
     size = (paths[0].stat().st_size - data_begin(paths[0])) // 4
     specs = [TensorSpec(name="w", shape=(size,))]
-    form = number_format.choose(len(paths), limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
+    form = number_format.choose_number_format(len(paths), limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
     updates = [
         aggregation.Update(path.name, n, FileSource(path))
         for path, n in zip(paths, examples_of(len(paths)), strict=True)

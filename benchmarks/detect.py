@@ -68,12 +68,12 @@ class Api:
 class Bare:
     """The same image through the model in this process."""
 
-    def __init__(self, folder: Path, picture: bytes) -> None:
+    def __init__(self, folder: Path, image: bytes) -> None:
         self._detector = Detector(folder)
-        self._picture = picture
+        self._image = image
 
     def __call__(self) -> None:
-        assert self._detector.detect(pictures.read_picture(self._picture).rgb)
+        assert self._detector.detect(pictures.read_picture(self._image).rgb)
 
 
 def play(clients: list[Callable[[], object]], requests: int) -> Times:
@@ -99,14 +99,14 @@ def play(clients: list[Callable[[], object]], requests: int) -> Times:
 
 def measure(requests: int, repeats: int) -> dict[str, dict[str, float]]:
     """Return summaries for the model, and for the API with one and with four clients."""
-    picture = photograph("astronaut")
+    image = photograph("astronaut")
     with tempfile.TemporaryDirectory() as scratch, deployed_cloud(Path(scratch)) as cloud:
         folder = Path(scratch) / "model"
         folder.mkdir()
         for name, content in pretrained_files().items():
             (folder / name).write_bytes(content)
-        bare = Bare(folder, picture)
-        body = json.dumps({"name": "photograph.jpg", "file": base64.b64encode(picture).decode()}).encode()
+        bare = Bare(folder, image)
+        body = json.dumps({"name": "photograph.jpg", "file": base64.b64encode(image).decode()}).encode()
         url = f"{cloud.api_url}/detections?task=objects"
         clients = [Api(url, cloud.token(), body, "application/json") for _ in range(4)]
         assert clients[0]()[0]["prediction"], "the detector found nothing in the photograph"

@@ -12,7 +12,7 @@ from typing import Final
 
 import edgetrain
 from edgetrain.cli.display.scores import listed
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection
+from edgetrain.datasets.boxes.pictures import AnnotatedImage, ImageCollection
 from edgetrain.sdk.reporter import Notes
 from edgetrain.sdk.runs.documents import RoundDocument
 
@@ -40,17 +40,17 @@ class Camera:
         """Return `edgetrain device` with these words, for this device."""
         return [*EDGETRAIN, "device", *words, "--folder", self.folder / "state"]
 
-    def store(self, pictures: Sequence[AnnotatedPicture], labels: Sequence[str]) -> None:
+    def store(self, pictures: Sequence[AnnotatedImage], labels: Sequence[str]) -> None:
         """Write images and their boxes in COCO's layout."""
         self.pictures.mkdir(parents=True)
         images, boxes = [], list[dict[str, object]]()
-        for picture in pictures:
-            name = Path(picture.name).name
-            (self.pictures / name).write_bytes(picture.read())
-            images.append({"id": picture.id, "file_name": name, "width": picture.width, "height": picture.height})
-            for box in picture.boxes:
+        for image in pictures:
+            name = Path(image.name).name
+            (self.pictures / name).write_bytes(image.read())
+            images.append({"id": image.id, "file_name": name, "width": image.width, "height": image.height})
+            for box in image.boxes:
                 place = {"bbox": [box.xmin, box.ymin, box.width, box.height], "iscrowd": int(box.crowd)}
-                boxes.append({"id": len(boxes) + 1, "image_id": picture.id, "category_id": box.label + 1, **place})
+                boxes.append({"id": len(boxes) + 1, "image_id": image.id, "category_id": box.label + 1, **place})
         classes = [{"id": number, "name": name} for number, name in enumerate(labels, 1)]
         (self.pictures / "boxes.json").write_text(
             json.dumps({"images": images, "annotations": boxes, "categories": classes})
@@ -82,7 +82,7 @@ def round_printer(progress: Callable[[str], None]) -> Callable[[RoundDocument], 
 
 
 def train_on_devices(
-    collection: PictureCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
+    collection: ImageCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
 ) -> Path:
     """Give each client's training images to a device, federate with masks and default settings, and return the model's folder."""
     with ExitStack() as running:

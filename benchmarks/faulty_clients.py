@@ -6,24 +6,23 @@ from dataclasses import replace
 from typing import Any, Final, cast
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import ClientBatch, DataIndex, SelectedCohort, TrainClientRequest
 from edgetrain.federated.weights import decode, encode
 from edgetrain.limits import DEFAULT_MAX_ABS_DELTA
-from edgetrain.rounds.run_loop import Train
+from edgetrain.rounds.run_loop import CohortTrainer
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import train_client
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.task_data import store_index, store_part
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
 from edgetrain.stores.base import Written
+from edgetrain.support.array_types import Float32
 from edgetrain.support.pieces import Body
 
 #: Factor of scaled updates. They point away from what the client has learned.
 SCALE: Final = -10.0
-Float32 = npt.NDArray[np.float32]
 #: Returns what a faulty client sends in place of its update. Both are all numbers of the model in one row.
 Fault = Callable[[Float32, np.random.Generator], Float32]
 
@@ -38,12 +37,12 @@ def scaled_update(update: Float32, _rng: np.random.Generator) -> Float32:
     return np.float32(SCALE) * update
 
 
-def training(stores: RoundStores, faulty: Collection[str], fault: Fault | None) -> Train:
+def training(stores: RoundStores, faulty: Collection[str], fault: Fault | None) -> CohortTrainer:
     """Return a function that trains a cohort in this process. Clients in `faulty` replace their updates, if there is a `fault`."""
 
     class Sessions(SharedStores):
-        def stores_of(self, run_id: str, client: str) -> RoundStores:
-            shared = super().stores_of(run_id, client)
+        def open_stores(self, run_id: str, client: str) -> RoundStores:
+            shared = super().open_stores(run_id, client)
             if fault is None or client not in faulty:
                 return shared
             return replace(shared, runs=cast("Any", _FaultyStore(shared.runs, fault)))

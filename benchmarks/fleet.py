@@ -42,7 +42,7 @@ from edgetrain.device.running import Pauses
 from edgetrain.device.training import RETRY_SECONDS
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
@@ -133,7 +133,7 @@ def made_up(ticket: Ticket, specs: Sequence[TensorSpec]) -> bytes:
     """Return an update without training."""
     rng = np.random.default_rng(list(ticket.client.encode()))
     delta = {spec.name: rng.random(spec.shape, np.float32) / 100 for spec in specs}
-    return weights.encode(delta, assignment_of(ticket).metadata(AVAILABILITY.examples))
+    return weights.encode(delta, make_assignment(ticket).metadata(AVAILABILITY.examples))
 
 
 def enrolled(connection: Connection, url: str, name: str, folder: Path) -> DeviceApi:

@@ -114,7 +114,7 @@ class Fleet:
     def _orchestrate(self) -> Iterator[float]:
         spec = self._store("task.json", SPEC.model_dump_json().encode())
         model = self._store("model", weights.encode({TENSOR.name: np.zeros(TENSOR.shape, np.float32)}))
-        seats = invitations.seats(self._wanted)
+        seats = invitations.count_seats(self._wanted)
         for number in itertools.count(1):
             began = self._now
             yield SERVER_SECONDS
@@ -126,7 +126,7 @@ class Fleet:
                 task_token=str(number),
                 goal=self._wanted.devices,
                 seats=seats,
-                share=invitations.share_of(seats, self._size),
+                share=invitations.compute_invited_share(seats, self._size),
                 opened_at=self._now,
                 deadline=self._now + self._wanted.device_wait_seconds,
                 program=spec,

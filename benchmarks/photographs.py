@@ -30,7 +30,7 @@ from edgetrain.datasets.boxes.checks import objects_of
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.formats import COCO as COCO_FORMAT
 from edgetrain.datasets.boxes.formats import VOC, YOLO, formats_in
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection, PictureSource
+from edgetrain.datasets.boxes.pictures import AnnotatedImage, ImageCollection, PictureSource
 from edgetrain.datasets.boxes.voc import VocFolder
 from edgetrain.datasets.boxes.yolo import YoloFolder
 from edgetrain.datasets.train_test_split import HoldOut
@@ -51,7 +51,7 @@ TASK: Final = get_task("detection")
 CAMERAS: Final = 10
 #: Pixels of the images by whose features the cameras are formed.
 LOOKED_AT: Final = 160
-READERS: Final[Mapping[Any, Callable[[Path], PictureCollection]]] = {
+READERS: Final[Mapping[Any, Callable[[Path], ImageCollection]]] = {
     COCO_FORMAT: CocoFolder,
     VOC: VocFolder,
     YOLO: YoloFolder,
@@ -88,37 +88,37 @@ class Trained:
     seconds: float
 
 
-class Cameras(PictureCollection):
+class Cameras(ImageCollection):
     """A collection whose training images belong to unequal cameras: clusters of images that look alike."""
 
     kind = "cameras"
 
-    def __init__(self, collection: PictureCollection) -> None:
+    def __init__(self, collection: ImageCollection) -> None:
         from sklearn.cluster import KMeans
 
         self.labels, self.most_objects = collection.labels, collection.most_objects
         self.has_validation, self._description = collection.has_validation, collection.description()
-        pictures = list(collection)
+        images = list(collection)
         with quiet():
-            scaled = np.stack([resize(read_picture(picture.read()).rgb, LOOKED_AT, LOOKED_AT) for picture in pictures])
+            scaled = np.stack([resize(read_picture(image.read()).rgb, LOOKED_AT, LOOKED_AT) for image in images])
             maps = backbones.mobilenet(LOOKED_AT).predict(scaled, verbose=0)
         looks = np.concatenate([level.mean((1, 2)) for level in maps], 1)
         looks = (looks - looks.mean(0)) / (looks.std(0) + 1e-3)
-        trained = [not (picture.held_out or picture.validation) for picture in pictures]
+        trained = [not (image.held_out or image.validation) for image in images]
         cameras = KMeans(CAMERAS, n_init=3, random_state=0).fit(looks[trained]).predict(looks)
-        owned = (replace(picture, client=f"camera-{camera}") for picture, camera in zip(pictures, cameras, strict=True))
-        self._pictures = sorted(owned, key=lambda picture: picture.client)
+        owned = (replace(image, client=f"camera-{camera}") for image, camera in zip(images, cameras, strict=True))
+        self._pictures = sorted(owned, key=lambda image: image.client)
 
     def description(self) -> Mapping[str, Any]:
-        """See `PictureCollection`."""
+        """See `ImageCollection`."""
         return {**self._description, "kind": self.kind}
 
     def clients(self) -> Sequence[str]:
-        """See `PictureCollection`."""
-        return sorted({picture.client for picture in self._pictures})
+        """See `ImageCollection`."""
+        return sorted({image.client for image in self._pictures})
 
-    def __iter__(self) -> Iterator[AnnotatedPicture]:
-        """See `PictureCollection`."""
+    def __iter__(self) -> Iterator[AnnotatedImage]:
+        """See `ImageCollection`."""
         return iter(self._pictures)
 
 
@@ -164,7 +164,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     print(table)
 
 
-def find_sets(folder: Path) -> tuple[dict[str, PictureCollection], list[str]]:
+def find_sets(folder: Path) -> tuple[dict[str, ImageCollection], list[str]]:
     """Return the data sets in a folder's subfolders or else the one in it, by name, and why other folders could not be read.
 
     Only sets with their own training and test splits count.
@@ -177,25 +177,23 @@ def find_sets(folder: Path) -> tuple[dict[str, PictureCollection], list[str]]:
     return sets, refusals
 
 
-def _read(folder: Path, refusals: list[str]) -> PictureCollection | None:
+def _read(folder: Path, refusals: list[str]) -> ImageCollection | None:
     reader = next((reader for known, reader in READERS.items() if known in formats_in(folder)), None)
     try:
         collection = None if reader is None else reader(folder)
     except DataFileInvalid as error:
         refusals.append(str(error))
         return None
-    return (
-        collection if collection is not None and {picture.held_out for picture in collection} == {True, False} else None
-    )
+    return collection if collection is not None and {image.held_out for image in collection} == {True, False} else None
 
 
 def measure(
-    collection: PictureCollection, ways: Sequence[str], named: str | None, seeds: int, folder: Path
+    collection: ImageCollection, ways: Sequence[str], named: str | None, seeds: int, folder: Path
 ) -> Iterator[tuple[str, dict[str, str]]]:
     """Yield rows of the table with their cells for this set, and when they were measured: the model, the constant box, each way."""
-    splits = {folder.name: [picture for picture in collection if picture.held_out]}
+    splits = {folder.name: [image for image in collection if image.held_out]}
     if collection.has_validation:
-        validation = [picture for picture in collection if picture.validation]
+        validation = [image for image in collection if image.validation]
         splits = {f"{folder.name}, validation": validation, f"{folder.name}, test": splits[folder.name]}
     source, classes = PictureSource(TASK, collection, HoldOut()), len(collection.labels)
     task = source.fit(TASK, named)
@@ -204,9 +202,9 @@ def measure(
         print(f"{folder.name}: {source.model_reason}", flush=True)
         yield "the model that the images choose", dict.fromkeys(splits, f"`{model}`")
     constant = {}
-    for column, pictures in splits.items():
-        objects = np.stack([objects_of(one.boxes, one.width, one.height, task.y[0].shape[0]) for one in pictures])
-        constant[column] = str(score(pictures, constant_boxes(objects), classes))
+    for column, images in splits.items():
+        objects = np.stack([objects_of(one.boxes, one.width, one.height, task.y[0].shape[0]) for one in images])
+        constant[column] = str(score(images, constant_boxes(objects), classes))
     yield "a constant box", constant
     cameras = cache(lambda: Cameras(collection))
     for way in ways:
@@ -217,9 +215,9 @@ def measure(
                 train_and_keep(way, cameras(), model, seed, kept)
             records.append(Trained(json.loads((kept / RECORD).read_text())["seconds"]))
             detector, size = Detector(kept), (kept / keys.MODEL_FILE).stat().st_size / 1e6
-            for column, pictures in splits.items():
-                found = [detector.detect(read_picture(picture.read()).rgb, min_score=0.01) for picture in pictures]
-                scores[column].append(score(pictures, found, classes))
+            for column, images in splits.items():
+                found = [detector.detect(read_picture(image.read()).rgb, min_score=0.01) for image in images]
+                scores[column].append(score(images, found, classes))
                 facts = f"{records[-1].seconds:.0f} s, {size:.1f} MB, threshold {detector.spec.min_score}"
                 print(f"{column}, {way}, seed {seed}: {scores[column][-1]}; {facts}", flush=True)
         seconds = mean(record.seconds for record in records)
@@ -232,7 +230,7 @@ def folder_name(way: str, named: str | None, seed: int) -> str:
     return "-".join([way, *([named] if named else []), str(seed)])
 
 
-def train_and_keep(way: str, collection: PictureCollection, model: str, seed: int, kept: Path) -> None:
+def train_and_keep(way: str, collection: ImageCollection, model: str, seed: int, kept: Path) -> None:
     """Train, and make the folder `kept` with only the model's files and `RECORD`: the updates of a run take gigabytes."""
     kept.parent.mkdir(parents=True, exist_ok=True)
 
@@ -247,7 +245,7 @@ def train_and_keep(way: str, collection: PictureCollection, model: str, seed: in
 
 
 def train(
-    way: str, collection: PictureCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
+    way: str, collection: ImageCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
 ) -> Path:
     """Train with the model's default settings, and return the folder with its files."""
     if way == "devices":
@@ -271,11 +269,11 @@ def train(
     ).folder
 
 
-def score(pictures: Sequence[AnnotatedPicture], found: Sequence[Sequence[Detection]], classes: int) -> Score:
+def score(pictures: Sequence[AnnotatedImage], found: Sequence[Sequence[Detection]], classes: int) -> Score:
     """Score detections with pycocotools' own summary."""
     truths, results = list[dict[str, Any]](), []
-    for number, (picture, detections) in enumerate(zip(pictures, found, strict=True)):
-        for box in picture.boxes:
+    for number, (image, detections) in enumerate(zip(pictures, found, strict=True)):
+        for box in image.boxes:
             place = {"bbox": [box.xmin, box.ymin, box.width, box.height], "area": box.width * box.height}
             truths.append(
                 {
@@ -288,7 +286,7 @@ def score(pictures: Sequence[AnnotatedPicture], found: Sequence[Sequence[Detecti
             )
         for one in detections:
             shares = np.array([one.xmin, one.ymin, one.xmax - one.xmin, one.ymax - one.ymin])
-            pixels = (shares * [picture.width, picture.height, picture.width, picture.height]).tolist()
+            pixels = (shares * [image.width, image.height, image.width, image.height]).tolist()
             results.append({"image_id": number, "category_id": one.label, "bbox": pixels, "score": one.score})
     if not results:
         return Score(0.0, 0.0)

@@ -17,7 +17,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-Float32 = npt.NDArray[np.float32]
+from edgetrain.support.array_types import Float32
+
 Int32 = npt.NDArray[np.int32]
 
 

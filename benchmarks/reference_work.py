@@ -23,6 +23,7 @@ import numpy.typing as npt
 
 from benchmarks.networks import resnet8
 from benchmarks.peers import ROOT
+from edgetrain.support.array_types import Float32
 
 HOME: Final = ROOT / "build" / "benchmarks" / "round"
 CNN, RESNET8 = "cnn", "resnet8"
@@ -40,7 +41,6 @@ FARTHEST: Final = 2
 #: Height, width, in, out; in, out. The first dense layer's rows are in the order height, width, channel.
 SHAPES: Final = ((5, 5, 1, 32), (32,), (5, 5, 32, 64), (64,), (7 * 7 * 64, 512), (512,), (512, 10), (10,))
 
-Float32 = npt.NDArray[np.float32]
 Int32 = npt.NDArray[np.int32]
 
 

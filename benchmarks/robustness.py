@@ -143,7 +143,7 @@ def measure_costs(rules: list[str]) -> Iterator[Cost]:
         specs = [TensorSpec(name="w", shape=(parameters,))]
         bodies = [encode({"w": rng.standard_normal(parameters, np.float32)}) for _ in range(clients)]
         updates = [Update(f"client-{i:03d}", 100, Bytes(bytearray(body))) for i, body in enumerate(bodies)]
-        form = number_format.choose(clients, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
+        form = number_format.choose_number_format(clients, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
         for rule in rules:
             settings = StrategySettings.model_validate({"name": rule, **RULES[rule]})
             sink, began = Bytes(bytearray()), time.process_time()

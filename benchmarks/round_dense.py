@@ -28,8 +28,8 @@ import edgetrain
 from benchmarks.round_reports import DROPPED
 from benchmarks.tables import Table, add_write_option
 from edgetrain.sdk.runs.documents import RoundDocument
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 Examples = tuple[Float32, npt.NDArray[Any]]
 
 TASK: Final = Path(__file__).parent / "papers" / "tasks" / "two_nn.py"

@@ -18,7 +18,7 @@ from edgetrain.tasks.builtin import objects
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.models import Models
 from training_jobs.serve.pool import load_pool
-from training_jobs.serve.reading import ATTRIBUTES
+from training_jobs.serve.reading import ATTRIBUTES_HEADER
 from training_jobs.serve.versions import Registry
 
 TASKS: Final = (5, 20, 50)
@@ -48,7 +48,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bound", type=int, default=341, help="MB; the default is that of the smallest endpoint")
     bound = parser.parse_args().bound
-    files, picture = objects.pretrained_files(), objects.golden_picture()
+    files, image = objects.pretrained_files(), objects.golden_picture()
     store: Any = {key: body for task in range(max(TASKS)) for key, body in promoted(f"task{task}", files).items()}
 
     def log(*_: Any, **__: Any) -> None:
@@ -60,11 +60,11 @@ def main() -> None:
     print("| served tasks | loaded | their estimate, MB | resident, MB |\n| ---: | ---: | ---: | ---: |")
     for count in (0, 1, *TASKS):
         for task in range(count):
-            headers = {ATTRIBUTES: f"task=task{task}"}
-            reply = client.post("/invocations", data=picture, content_type="image/jpeg", headers=headers)
+            headers = {ATTRIBUTES_HEADER: f"task=task{task}"}
+            reply = client.post("/invocations", data=image, content_type="image/jpeg", headers=headers)
             if reply.status_code != 200:
                 raise RuntimeError(reply.text)
-        loaded, resident = models.loaded(), process.memory_info().rss
+        loaded, resident = models.estimate_memory(), process.memory_info().rss
         print(f"| {count} | {len(loaded)} | {sum(loaded.values()) // limits.MIB} | {resident // limits.MIB} |")
 
 

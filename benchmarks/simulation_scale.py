@@ -26,7 +26,7 @@ TESTERS: Final = 50
 #: Number of clients in total, of clients a round, and of rounds.
 SIZES: Final = ((1_000, 100, 5), (10_000, 100, 5), (10_000, 1_000, 2), (100_000, 100, 5))
 #: Above this, a peer that starts something for every client takes more than an hour.
-MOST_OF_PEERS: Final = 10_000
+MAX_OF_PEERS: Final = 10_000
 
 
 class Rows(Task):
@@ -114,7 +114,7 @@ def main() -> int:
     for size in SIZES[: arguments.sizes]:
         words = [str(number) for number in size]
         commands = {"edgetrain": [sys.executable, "-m", "benchmarks.simulation_scale", "--one", *words]}
-        if arguments.peer and size[0] <= MOST_OF_PEERS:
+        if arguments.peer and size[0] <= MAX_OF_PEERS:
             commands[arguments.peer] = [
                 str(python_of(arguments.peer)),
                 "-m",

@@ -26,9 +26,9 @@ from edgetrain.checks.site_needs import needs_of
 from edgetrain.contracts import ClientSettings, DataIndex, ExampleUses, RunDefaults, RunInput, SitePolicy, Spent
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.planning import plan_example_privacy
-from edgetrain.federated.protocol.assignment import draws_of
-from edgetrain.federated.schedules import factor
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.federated.schedules import compute_rate_factor
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.tasks.from_bounds import source_from_bounds
 from edgetrain.site.declaring import declaration_of
 from edgetrain.tasks.base import columns_of
@@ -120,11 +120,13 @@ class Federation:
         momentum, models = getattr(run.strategy, "momentum", None) or 0.0, []
         step = dict.fromkeys(model, np.float32(0))
         for number in range(1, run.rounds + 1):
-            rate = settings.learning_rate * (1 if averages else factor(settings.schedule, number, run.rounds))
+            rate = settings.learning_rate * (
+                1 if averages else compute_rate_factor(settings.schedule, number, run.rounds)
+            )
             of_round = settings.model_copy(update={"learning_rate": rate, "schedule": None})
             own = [
                 self._program.train(
-                    model, x, {label: y}, of_round, draws_of(seed, number, name), deadline=np.inf
+                    model, x, {label: y}, of_round, make_client_rng(seed, number, name), deadline=np.inf
                 ).weights
                 for name, (x, y) in sites.items()
             ]

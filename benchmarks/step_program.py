@@ -14,7 +14,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.runtime.engines import engine_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 
 SETTINGS: Final = ClientSettings(epochs=1, batch_size=BATCH, optimizer="sgd", learning_rate=RATE)
 Weights = Mapping[str, np.ndarray[Any, np.dtype[np.float32]]]

@@ -76,7 +76,9 @@ def make_work(rounds: int, clients: int, parameters: int, seed: int) -> dict[str
 def ours(settings: StrategySettings, work: dict[str, Float], *, with_flowers_rates: bool = True) -> Float:
     """Return the models after each round, computed through files."""
     specs = [TensorSpec(name="w", shape=work["base"].shape)]
-    form = number_format.choose(len(work["examples"]), limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
+    form = number_format.choose_number_format(
+        len(work["examples"]), limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES
+    )
     model, state, models = Bytes(bytearray(weights.encode({"w": work["base"]}))), None, []
     for number, deltas in enumerate(work["deltas"], 1):
         partial, following = Bytes(bytearray()), Bytes(bytearray())

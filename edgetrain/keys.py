@@ -104,12 +104,12 @@ def own_model(client: str, run_id: str) -> str:
 FEEDBACK_CAMERA: Final = "feedback"
 
 
-def pictures_prefix(task: str) -> str:
+def images_prefix(task: str) -> str:
     """Return the prefix of a detector's images. Their keys are content hashes, so data sets share them."""
     return f"datasets/{task}/pictures/"
 
 
-def picture_name(sha256: str, extension: str) -> str:
+def image_name(sha256: str, extension: str) -> str:
     """Return the name of an image in a data set's COCO file."""
     return f"{sha256}.{extension}"
 
@@ -128,7 +128,7 @@ def channel_manifest(task: str, dataset_id: str, part: str) -> str:
 INCOMING_PREFIX: Final = "incoming/"
 
 
-def incoming_picture(picture_id: str, extension: str) -> str:
+def incoming_image(picture_id: str, extension: str) -> str:
     """Return the key of an image as it was sent. The service chooses the id: no part of the key comes from the sender."""
     return f"{INCOMING_PREFIX}{picture_id}.{extension}"
 
@@ -137,7 +137,7 @@ def incoming_picture(picture_id: str, extension: str) -> str:
 FEEDBACK_PREFIX: Final = "feedback/"
 
 
-def feedback_picture(task: str, feedback_id: str, extension: str) -> str:
+def feedback_image(task: str, feedback_id: str, extension: str) -> str:
     """Return the key of the image of one piece of feedback."""
     return f"{FEEDBACK_PREFIX}{task}/{feedback_id}.{extension}"
 

@@ -75,7 +75,7 @@ SAVED_EXAMPLE_BYTES: Final = 64 * KIB
 FIXED_VIEWS_BYTES: Final = 1024 * MIB
 
 # A function cannot load a training program with less memory.
-LEAST_MODEL_FUNCTION_MB: Final = 256
+MIN_MODEL_FUNCTION_MB: Final = 256
 # EvaluateModel keeps a test set of up to this size from round to round.
 KEPT_TEST_BYTES: Final = 128 * MIB
 # An update of up to this size is stored while the next client trains.
@@ -85,14 +85,14 @@ CACHED_UPDATES_BYTES: Final = 24 * MIB
 
 # A detector's data: objects in one image, and the scaled images of one client and of the test and the validation set.
 PICTURE_OBJECTS: Final = 256
-CLIENT_PICTURES_BYTES: Final = 600 * MIB
-MEASURED_PICTURES_BYTES: Final = 300 * MIB
+CLIENT_IMAGES_BYTES: Final = 600 * MIB
+MEASURED_IMAGES_BYTES: Final = 300 * MIB
 #: The fraction of training images that are set aside for validation, for a detector of photographs.
 VALIDATION_SHARE: Final = 0.1
 #: A task with this batch size means one step on all of a client's examples, and DP-SGD then draws all of them by default.
 WHOLE_BATCH: Final = 10_000
 #: The fewest epochs of a central training whose default follows from the number of examples.
-LEAST_EPOCHS: Final = 4
+MIN_EPOCHS: Final = 4
 
 # Amazon API Gateway (HTTP APIs) and SageMaker.
 HTTP_API_PAYLOAD_BYTES: Final = 10 * MIB
@@ -111,11 +111,11 @@ TRAINING_FINISH_SECONDS: Final = 1_800  # after `max_seconds`, for a job to meas
 MESSAGE_BYTES: Final = 64 * KIB
 
 # An image sent for detection. As base64 it must fit into Lambda's payload.
-PICTURE_BYTES: Final = 4_500_000
-PICTURE_SIDE: Final = 4_096  # pixels
-PICTURE_SCANS: Final = 50  # of a progressive JPEG: each costs a pass over all pixels, and usual files have ten
-PICTURE_PARTS: Final = 5_000  # segments of a JPEG's header, chunks of a PNG: usual files have a few hundred at most
-# An image that its owner imports is scaled down if it is larger than `PICTURE_SIDE`.
+IMAGE_BYTES: Final = 4_500_000
+IMAGE_SIDE: Final = 4_096  # pixels
+IMAGE_SCANS: Final = 50  # of a progressive JPEG: each costs a pass over all pixels, and usual files have ten
+IMAGE_PARTS: Final = 5_000  # segments of a JPEG's header, chunks of a PNG: usual files have a few hundred at most
+# An image that its owner imports is scaled down if it is larger than `IMAGE_SIDE`.
 PHOTOGRAPH_BYTES: Final = 250_000_000
 PHOTOGRAPH_SIDE: Final = 65_500  # pixels: a JPEG cannot have more
 PHOTOGRAPH_PIXELS: Final = 300_000_000
@@ -127,7 +127,7 @@ PREDICTION_BYTES: Final = 4_000_000  # of a request for predictions and of its r
 PREDICTION_ROWS: Final = 10_000
 PREDICTION_OTHER_COLUMNS: Final = 500  # of a request, besides those of its task
 PREDICTION_NESTING: Final = 16  # of lists and objects in a request's JSON
-PREDICTION_PIXELS: Final = 2 * PICTURE_SIDE**2  # of all images in a request
+PREDICTION_PIXELS: Final = 2 * IMAGE_SIDE**2  # of all images in a request
 POINTER_SECONDS: Final = 1  # for which a container uses its copy of `served.json`
 
 # The serving container.
@@ -148,7 +148,7 @@ OPENAPI_RATE: Final = 10
 OPENAPI_BURST: Final = 20
 # longer than DETECTION_SECONDS, shorter than API Gateway's time-out
 API_FUNCTION_SECONDS: Final = HTTP_API_TIMEOUT_SECONDS - 2
-PICTURE_NAME_CHARACTERS: Final = 255
+IMAGE_NAME_CHARACTERS: Final = 255
 S3_METADATA_BYTES: Final = 2 * KIB  # all user metadata of an object
 DOWNLOAD_SECONDS: Final = 15 * 60  # how long a presigned URL is valid
 VERSIONS_PAGE: Final = 100
@@ -208,7 +208,7 @@ DEVICE_JITTER: Final = 0.25  # random part of a pause, so that devices that star
 DEVICE_REPORT_SECONDS: Final = 600  # without news; news is reported at once
 DEVICE_AWAY_SECONDS: Final = 900  # the longest pause between retries while the API does not answer
 DEVICE_ERRORS_IN_ROW: Final = 3  # after this many the device returns to the previous version
-DEVICE_TRIAL_PICTURES: Final = 5  # a new version is accepted after this many images without an error
+DEVICE_TRIAL_IMAGES: Final = 5  # a new version is accepted after this many images without an error
 DEVICE_TRIAL_STARTS: Final = 5  # how often the program may restart before that
 DEVICE_DOUBT_SECONDS: Final = 60  # between two uploads of doubtful images
 DEVICE_KEEP_MEGABYTES: Final = 500  # of the folder of --keep, by default
@@ -217,7 +217,7 @@ DEVICE_KEEP_SECONDS: Final = 10  # between two kept frames of a live camera
 DEVICE_KEEP_LOOK_SECONDS: Final = 1  # between two doubtful frames that are compared with the kept ones
 DEVICE_KEEP_SCENES: Final = 2_000  # kept images that are remembered, so that their scenes are not kept again
 DEVICE_LEAST_FPS: Final = 0.00001  # of a camera: about one image a day
-DEVICE_QUEUE_PICTURES: Final = 1_000
+DEVICE_QUEUE_IMAGES: Final = 1_000
 DEVICE_QUEUE_BYTES: Final = 200 * MIB
 
 # Numbers of a round's mask that the keeper sums in one call: encoded as base64 they fit into Lambda's response.
@@ -233,8 +233,8 @@ MAX_ROUNDS: Final = 10_000
 MUON_TENSOR: Final = 2**22  # numbers of one weight with `fedmuon`, which holds about 15 copies of it in float64
 MAX_CLIENT_STEPS: Final = 1_000_000  # of a client in a round
 MAX_COHORT: Final = 10_000
-MOST_COMBINED: Final = 1_000  # clients of a round whose updates a robust rule combines
-MOST_COMPARED: Final = 300  # the same for rules that compare every pair of updates
+MAX_COMBINED: Final = 1_000  # clients of a round whose updates a robust rule combines
+MAX_COMPARED: Final = 300  # the same for rules that compare every pair of updates
 ROUNDS_PER_EXECUTION: Final = 50
 # Events that an execution of a run may use if no step is retried: the other half is reserved for retries (docs/adr/0015).
 HISTORY_BUDGET: Final = HISTORY_EVENTS // 2
@@ -278,7 +278,7 @@ SITE_JOB_SECONDS: Final = (
 MAX_SITE_JOB_DISK_MB: Final = 16_384 * 1024  # the largest EBS volume
 # cap on the example count that weights a device's update; the count is self-reported
 DEFAULT_DEVICE_EXAMPLES: Final = 1_000
-LEAST_TICKET_SECONDS: Final = 2  # no client is asked to train for less
+MIN_TICKET_SECONDS: Final = 2  # no client is asked to train for less
 HEARTBEAT_SECONDS: Final = 20  # between two heartbeats while a device trains
 CHECK_INS_A_SECOND: Final = 50  # of the whole fleet, for work and for models: pauses are chosen accordingly
 LIVE_PAUSE_SECONDS: Final = 1  # the shortest pause between two check-ins while a run is in progress
@@ -300,8 +300,8 @@ TALLY_NUMBERS: Final = 16_384
 #: A message with a tally, whose numbers have 8 bytes each, in base64.
 TALLY_MESSAGE_BYTES: Final = MESSAGE_BYTES + 4 * -(-8 * TALLY_NUMBERS // 3)
 #: The most tallies of devices in one sum. They are all in memory, and 2,047 would be too many for its digits.
-MOST_TALLIES: Final = 1000
+MAX_TALLIES: Final = 1000
 #: The test examples of a round's devices together. Fewer say too little to be worth holding out.
-FEWEST_MEASURED: Final = 20
+MIN_MEASURED: Final = 20
 #: Those that a sum of fractions takes (`edgetrain.federated.sums.wide_sums`).
 SUM_DIGITS: Final = 6

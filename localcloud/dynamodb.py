@@ -28,7 +28,7 @@ from localcloud.moto_internals import (
 from localcloud.place import ACCOUNT, REGION
 from localcloud.wsgi import Application, Environ, Reply, Request, call
 
-MOST_ACTIONS: Final = 100
+MAX_ACTIONS: Final = 100
 #: Types of an item's values that moto keeps as it returns them.
 PLAIN: Final = frozenset({"S", "N", "BOOL", "NULL", "SS", "NS"})
 Failure = tuple[str | None, str | None, Mapping[str, Any] | None]
@@ -70,7 +70,7 @@ class QuickBackend(DynamoDbRoutes, DynamoDBBackend):  # type: ignore[misc] # mot
 
     def transact_write_items(self, transact_items: list[dict[str, Any]]) -> None:
         """See DynamoDB's TransactWriteItems. The caller holds the lock."""
-        if len(transact_items) > MOST_ACTIONS:
+        if len(transact_items) > MAX_ACTIONS:
             raise TooManyTransactionsException
         actions = [self._action(item) for item in transact_items]
         named = {(action.table.name, repr(sorted(action.key.items()))) for action in actions}

@@ -13,8 +13,8 @@ from typing import Any, Final
 
 LOGGER: Final = logging.getLogger(__name__)
 #: CloudWatch's limits: values of one metric in an event, and dimensions in a set.
-MOST_VALUES: Final = 100
-MOST_DIMENSIONS: Final = 30
+MAX_VALUES: Final = 100
+MAX_DIMENSIONS: Final = 30
 #: Searched for before a line is parsed as JSON, because that is cheaper.
 MARK: Final = '"CloudWatchMetrics"'
 
@@ -52,11 +52,11 @@ def _of_directive(
     event: Mapping[str, Any], directive: Mapping[str, Any], timestamp: datetime
 ) -> Iterator[dict[str, Any]]:
     for names in directive.get("Dimensions") or [[]]:
-        dimensions = [{"Name": name, "Value": str(event[name])} for name in names[:MOST_DIMENSIONS]]
+        dimensions = [{"Name": name, "Value": str(event[name])} for name in names[:MAX_DIMENSIONS]]
         for metric in directive["Metrics"]:
             measured = event.get(metric["Name"])
             values: list[Any] = measured if isinstance(measured, list) else [measured]
-            numbers = [float(value) for value in values[:MOST_VALUES] if _is_number(value)]
+            numbers = [float(value) for value in values[:MAX_VALUES] if _is_number(value)]
             if numbers:
                 yield {
                     "MetricName": metric["Name"],

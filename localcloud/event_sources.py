@@ -21,7 +21,7 @@ logger = logging.getLogger(__name__)
 LAMBDA: Final = "lambda.amazonaws.com"
 #: Permissions on the queue that a function's role needs.
 NEEDED: Final = ("ReceiveMessage", "DeleteMessage", "GetQueueAttributes")
-MOST_MESSAGES: Final = 10
+MAX_MESSAGES: Final = 10
 WAIT_SECONDS: Final = 5
 #: Seconds to wait after the queue itself fails.
 PAUSE_SECONDS: Final = 5.0
@@ -36,7 +36,7 @@ class Mapped:
 
     queue: str
     function: str
-    messages: int = MOST_MESSAGES
+    messages: int = MAX_MESSAGES
     reports_failures: bool = False
 
 
@@ -202,7 +202,7 @@ class EventSourceProvider:
         mapped = Mapped(
             queue=queue,
             function=wanted["FunctionName"],
-            messages=min(int(wanted.get("BatchSize", MOST_MESSAGES)), MOST_MESSAGES),
+            messages=min(int(wanted.get("BatchSize", MAX_MESSAGES)), MAX_MESSAGES),
             reports_failures="ReportBatchItemFailures" in wanted.get("FunctionResponseTypes", ()),
         )
         self._sources.start(identity, mapped)

@@ -19,7 +19,7 @@ LAMBDA: Final = "lambda.amazonaws.com"
 #: Validity of the credentials of functions and containers: longer than any process runs, even the cloud's own.
 SESSION_SECONDS: Final = 10 * 365 * 86_400
 #: Maximum number of events in one PutLogEvents request.
-MOST_EVENTS: Final = 10_000
+MAX_EVENTS: Final = 10_000
 #: Maximum number of stored metric values, which take about 100 MB.
 KEPT_VALUES: Final = 200_000
 
@@ -116,8 +116,8 @@ class CloudServices:
                 LOGGER.warning("%d log events are dropped, as on AWS: %s", len(events), error)
 
     def _put(self, logs: Any, group: str, stream: str, events: Sequence[tuple[int, str]]) -> None:
-        for start in range(0, len(events), MOST_EVENTS):
-            batch = [{"timestamp": at, "message": text} for at, text in events[start : start + MOST_EVENTS]]
+        for start in range(0, len(events), MAX_EVENTS):
+            batch = [{"timestamp": at, "message": text} for at, text in events[start : start + MAX_EVENTS]]
             self._ensure_stream(logs, group, stream)
             try:
                 logs.put_log_events(logGroupName=group, logStreamName=stream, logEvents=batch)

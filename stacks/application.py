@@ -20,15 +20,15 @@ from stacks.checks import check_assembly
 from stacks.constructs.web_site import WebSettings
 from stacks.edge import EdgeSettings, EdgeStack
 from stacks.federated import FederatedStack
-from stacks.identity import IdentityStack, chosen_domain_prefix, requires_second_factor
+from stacks.identity import IdentityStack, read_domain_prefix, requires_second_factor
 from stacks.inference import InferenceStack
 from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
 from stacks.observability import ObservabilitySettings, ObservabilityStack
 from stacks.packaging.serving import ServingArtifacts, build_serving
 from stacks.project import PROJECT
-from stacks.serving import Serving, serving_of
-from stacks.settings import check_settings, memory_setting, project_context, whole_setting
-from stacks.site import SiteStack, site_policy
+from stacks.serving import Serving, read_serving_settings
+from stacks.settings import check_settings, read_integer_setting, read_memory_setting, read_project_context
+from stacks.site import SiteStack, read_site_policy
 from stacks.storage import StorageStack
 
 
@@ -38,17 +38,17 @@ def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None
         analytics_reporting=False,
         tree_metadata=False,
         outdir=outdir,
-        context={**project_context(), "aws:cdk:disable-stack-trace": True, **(context or {})},
+        context={**read_project_context(), "aws:cdk:disable-stack-trace": True, **(context or {})},
     )
 
 
-def target_of(app: App) -> Target:
+def read_target(app: App) -> Target:
     """Return the target in the context (`-c target=aws|host`, `-c architecture=x86_64|arm64`); the default is `aws` on x86_64."""
     name = app.node.try_get_context("target") or os.environ.get(TARGET_VARIABLE) or "aws"
     return make_target(name, app.node.try_get_context("architecture"))
 
 
-def wants_own_key(app: App) -> bool:
+def wants_customer_managed_key(app: App) -> bool:
     """Return True if the context asks for a customer-managed key (`-c encryption=kms`). The default, `aws`, uses AWS's keys.
 
     Raises:
@@ -60,7 +60,7 @@ def wants_own_key(app: App) -> bool:
     return bool(wanted == "kms")
 
 
-def prefix_of_stacks(app: App) -> str:
+def read_stack_prefix(app: App) -> str:
     """Return the prefix of the stacks' names from the context (`-c prefix=...`) or the environment; empty by default.
 
     Raises:
@@ -95,20 +95,20 @@ class ApplicationSettings:
         Raises:
             UsageError: a value is invalid; the message names it and what is expected.
         """
-        target = target_of(app)
+        target = read_target(app)
         return cls(
             target=target,
-            prefix=prefix_of_stacks(app),
-            own_key=wants_own_key(app),
-            sign_in_domain=chosen_domain_prefix(app.node),
+            prefix=read_stack_prefix(app),
+            own_key=wants_customer_managed_key(app),
+            sign_in_domain=read_domain_prefix(app.node),
             second_factor=requires_second_factor(app.node),
-            serving=serving_of(app),
+            serving=read_serving_settings(app),
             central=CentralSettings.of(app.node),
             keeper=KeeperSettings.of(app.node, is_local=target.name == "host"),
-            keep_updates_days=whole_setting(app.node, "keep_updates_days", 1, limits.MAX_KEEP_UPDATES_DAYS),
+            keep_updates_days=read_integer_setting(app.node, "keep_updates_days", 1, limits.MAX_KEEP_UPDATES_DAYS),
             memory=FunctionMemory(
-                client_mb=memory_setting(app.node, "client_memory_size"),
-                server_mb=memory_setting(app.node, "server_memory_size"),
+                client_mb=read_memory_setting(app.node, "client_memory_size"),
+                server_mb=read_memory_setting(app.node, "server_memory_size"),
             ),
             edge=EdgeSettings.of(app.node),
             web=WebSettings.of(app.node),
@@ -200,7 +200,7 @@ def synthesise() -> None:
     app = make_app()
     check_settings(app.node.get_all_context())
     settings = ApplicationSettings.of(app)
-    if (policy := site_policy(app.node, settings.target)) is not None:
+    if (policy := read_site_policy(app.node, settings.target)) is not None:
         SiteStack(app, settings.prefix + SITE_STACK, policy=policy, target=settings.target)
         nag.check(app)
     else:

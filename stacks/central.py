@@ -13,12 +13,12 @@ from constructs import Construct
 
 from edgetrain import keys, limits
 from edgetrain.cdk.container_image import ContainerImage
-from edgetrain.cdk.encryption_key import encrypts_output
+from edgetrain.cdk.encryption_key import allow_output_encryption
 from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.least_privilege_function import to_folder_name
 from edgetrain.cdk.rounds import READS_BUDGETS
-from edgetrain.cdk.sagemaker_role import JOBS_LOG, SageMakerRole
-from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
+from edgetrain.cdk.state_functions import StateSpec, create_state_functions
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
@@ -40,7 +40,7 @@ LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 # DataBucket, RunsBucket and ModelsBucket (edgetrain/keys.py makes the keys).
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"
-HELD_OUT: Final = ("datasets/*/test.safetensors", "datasets/*/validation.safetensors")
+EVALUATION_SETS: Final = ("datasets/*/test.safetensors", "datasets/*/validation.safetensors")
 DATA_SETS: Final = "datasets/*"
 ANNOTATIONS: Final = "datasets/*/instances_*.json"
 MANIFESTS: Final = "datasets/*.manifest"
@@ -82,7 +82,7 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "ScoreModel": StateSpec(
         access=Access(
-            data=Objects(reads=(DATA_INDEX, *HELD_OUT)),
+            data=Objects(reads=(DATA_INDEX, *EVALUATION_SETS)),
             models=Objects(reads=(ARCHIVES, VERSIONS), lists=(VERSIONS,)),
             runs=Objects(reads=(TRAINING, SCORED), writes=(SCORED,)),
         ),
@@ -112,7 +112,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "WriteTrainingReport": StateSpec(
         access=Access(
             # Some validation or test images are read by ranges, with the version in the request.
-            data=Objects(reads=(DATA_INDEX, *HELD_OUT)),
+            data=Objects(reads=(DATA_INDEX, *EVALUATION_SETS)),
             models=Objects(reads=VERSION_FILES),
             runs=Objects(reads=(TRAINING, SCORED, OUTCOME, REPORT), writes=(REPORT,)),
             describes_jobs=True,
@@ -141,10 +141,10 @@ class CentralStack(Stack):
         super().__init__(scope, construct_id, description="Edgetrain: central training")
         if settings.image_uri is None:
             lock = {"LOCK": GPU_LOCK} if settings.trains_on_gpus else {}
-            image = ContainerImage.built(self, artifacts.training_image, TARGET, lock)
+            image = ContainerImage.build(self, artifacts.training_image, TARGET, lock)
         else:
-            image = ContainerImage.ready(self, settings.image_uri)
-        job_role = self._job_role(storage, image)
+            image = ContainerImage.from_uri(self, settings.image_uri)
+        job_role = self._create_job_role(storage, image)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
         inference = look_up_endpoints(self, endpoints)
         environments = {
@@ -165,8 +165,10 @@ class CentralStack(Stack):
             )
             for state, spec in STATES.items()
         }
-        self.functions = state_functions(self, states, target=target, layers=layers, storage=storage, lambdas=lambdas)
-        functions = CentralFunctions(**{folder_of(state): function for state, function in self.functions.items()})
+        self.functions = create_state_functions(
+            self, states, target=target, layers=layers, storage=storage, lambdas=lambdas
+        )
+        functions = CentralFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
         workflow = CentralWorkflow(self, "Training", functions=functions, job_role=job_role, storage=storage)
         self.state_machine = workflow.state_machine
         if settings.retrain is not None:
@@ -188,7 +190,7 @@ class CentralStack(Stack):
             )
             CfnOutput(self, "NotebookOutput", value=notebook.name).override_logical_id("NotebookInstanceName")
 
-    def _job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
+    def _create_job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
         """Create the jobs' role. It may read data sets, initial weights and tasks' files, write below jobs/, and delete checkpoints."""
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
@@ -200,7 +202,7 @@ class CentralStack(Stack):
             access=access,
             storage=storage,
             repository_arn=image.repository_arn,
-            log_groups=f"{JOBS_LOG}*",
-            namespace=JOBS_LOG,
-            more=() if storage.key is None else [encrypts_output(storage.key)],
+            log_groups=f"{JOBS_LOG_GROUP}*",
+            namespace=JOBS_LOG_GROUP,
+            more=() if storage.key is None else [allow_output_encryption(storage.key)],
         ).role

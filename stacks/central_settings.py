@@ -7,10 +7,10 @@ from typing import Final, Self
 from constructs import Node
 
 from edgetrain.cdk.container_image import IMAGE_URI
-from edgetrain.central.instances import has_gpus
+from edgetrain.central_steps.instances import has_gpus
 from stacks.packaging.notebooks import check_notebooks
 from stacks.serving import INSTANCE_TYPE
-from stacks.settings import matching_setting
+from stacks.settings import read_matching_setting
 
 DEFAULT_INSTANCE: Final = "ml.m5.xlarge"
 DEFAULT_FEEDBACK: Final = 50
@@ -41,19 +41,22 @@ class CentralSettings:
             UsageError: a value is invalid; the message names it and what is expected.
         """
         instance_type = (
-            matching_setting(node, "training_instance_type", INSTANCE_TYPE, "one like ml.g5.xlarge") or DEFAULT_INSTANCE
+            read_matching_setting(node, "training_instance_type", INSTANCE_TYPE, "one like ml.g5.xlarge")
+            or DEFAULT_INSTANCE
         )
         has_gpus(instance_type)
-        min_feedback = matching_setting(node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1")
-        notebook = matching_setting(node, "notebook_instance_type", INSTANCE_TYPE, "one like ml.t3.medium")
+        min_feedback = read_matching_setting(
+            node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1"
+        )
+        notebook = read_matching_setting(node, "notebook_instance_type", INSTANCE_TYPE, "one like ml.t3.medium")
         if notebook is not None:
             check_notebooks()
         return cls(
             instance_type=instance_type,
-            image_uri=matching_setting(
+            image_uri=read_matching_setting(
                 node, "training_image_uri", IMAGE_URI, "ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG"
             ),
-            retrain=matching_setting(
+            retrain=read_matching_setting(
                 node, "retrain", re.compile(SCHEDULE), "one like rate(7 days) or cron(0 3 ? * SUN *)"
             ),
             retrain_feedback=int(min_feedback or DEFAULT_FEEDBACK),

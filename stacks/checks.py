@@ -14,7 +14,7 @@ from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.errors import UsageError
 
 #: Length of a reference after its resolution: names that CloudFormation generates have up to 64 characters, ARNs that contain them more.
-REFERENCE: Final = "r" * 100
+REFERENCE_PLACEHOLDER: Final = "r" * 100
 STACK: Final = "aws:cloudformation:stack"
 ASSETS: Final = "cdk:asset-manifest"
 
@@ -22,7 +22,7 @@ Properties = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
-class Synthesised:
+class SynthesisedStack:
     """One stack of an assembly: its template, and the files to which it refers by hash."""
 
     name: str
@@ -37,12 +37,12 @@ def check_assembly(folder: Path) -> None:
     Raises:
         UsageError: one sentence for each finding.
     """
-    found = [sentence for stack in read_assembly(folder) for sentence in problems(stack)]
+    found = [sentence for stack in read_assembly(folder) for sentence in find_problems(stack)]
     if found:
         raise UsageError("AWS would refuse this:\n  " + "\n  ".join(found))
 
 
-def read_assembly(folder: Path) -> Iterator[Synthesised]:
+def read_assembly(folder: Path) -> Iterator[SynthesisedStack]:
     """Yield the stacks of an assembly on disk."""
     artifacts = json.loads((folder / "manifest.json").read_text())["artifacts"].values()
     files: dict[str, Path] = {}
@@ -54,12 +54,12 @@ def read_assembly(folder: Path) -> Iterator[Synthesised]:
         if artifact["type"] == STACK:
             file = folder / artifact["properties"]["templateFile"]
             body = file.read_bytes()
-            yield Synthesised(file.name.removesuffix(".template.json"), json.loads(body), len(body), files)
+            yield SynthesisedStack(file.name.removesuffix(".template.json"), json.loads(body), len(body), files)
 
 
-def problems(stack: Synthesised) -> Iterator[str]:
+def find_problems(stack: SynthesisedStack) -> Iterator[str]:
     """Yield one sentence for each thing in a stack's template that AWS would refuse."""
-    for problem in _of_template(stack):
+    for problem in _check_template(stack):
         yield f"{stack.name}: {problem}"
     for logical_id, resource in stack.template["Resources"].items():
         check = CHECKS.get(resource["Type"])
@@ -68,16 +68,16 @@ def problems(stack: Synthesised) -> Iterator[str]:
                 yield f"{stack.name}, {logical_id}: {problem}"
 
 
-def length(value: Any) -> int:
+def estimate_json_length(value: Any) -> int:
     """Return the length of a value that may contain references, written as JSON without spaces."""
-    return len(json.dumps(resolved(value), separators=(",", ":")))
+    return len(json.dumps(replace_references(value), separators=(",", ":")))
 
 
-def resolved(value: Any) -> Any:
+def replace_references(value: Any) -> Any:
     """Replace every reference in a value by text of a typical length."""
     match value:
         case {"Fn::Join": [separator, list(parts)]}:
-            return str(separator).join(str(resolved(part)) for part in parts)
+            return str(separator).join(str(replace_references(part)) for part in parts)
         case (
             {"Ref": _}
             | {"Fn::GetAtt": _}
@@ -86,62 +86,62 @@ def resolved(value: Any) -> Any:
             | {"Fn::Sub": _}
             | {"Fn::Select": _}
         ):
-            return REFERENCE
+            return REFERENCE_PLACEHOLDER
         case dict():
-            return {key: resolved(item) for key, item in value.items()}
+            return {key: replace_references(item) for key, item in value.items()}
         case list():
-            return [resolved(item) for item in value]
+            return [replace_references(item) for item in value]
         case _:
             return value
 
 
-def _most(what: str, found: int, most: int, unit: str = "") -> Iterator[str]:
+def _check_maximum(what: str, found: int, most: int, unit: str = "") -> Iterator[str]:
     """Yield a finding if `found` exceeds `most`. `what` names the quantity in the message."""
     if found > most:
         yield f"{what} is {found}{unit}: AWS takes at most {most}{unit}"
 
 
-def _between(what: str, found: Any, least: int, most: int) -> Iterator[str]:
+def _check_range(what: str, found: Any, least: int, most: int) -> Iterator[str]:
     """Yield a finding if `found` is a number outside `least` to `most`. References and missing values pass."""
     if isinstance(found, int) and not least <= found <= most:
         yield f"{what} is {found}: expected {least} to {most}"
 
 
-def _of_template(stack: Synthesised) -> Iterator[str]:
+def _check_template(stack: SynthesisedStack) -> Iterator[str]:
     """Yield the findings about the template as a whole: its name, its size, and the numbers of its parts."""
     if not (stack.name[:1].isalpha() and stack.name.replace("-", "").isalnum() and stack.name.isascii()):
         yield "the stack's name: expected letters, digits and hyphens, a letter first"
-    yield from _most("the length of the stack's name", len(stack.name), limits.STACK_NAME_CHARACTERS)
-    yield from _most("the template", stack.size, limits.TEMPLATE_BYTES, " bytes")
+    yield from _check_maximum("the length of the stack's name", len(stack.name), limits.STACK_NAME_CHARACTERS)
+    yield from _check_maximum("the template", stack.size, limits.TEMPLATE_BYTES, " bytes")
     if (count := json.dumps(stack.template).count('"Fn::GetStackOutput"')) > limits.STACK_LOOK_UPS:
         yield (
             f"it looks up other stacks' outputs {count} times, which AWS may throttle: expected at most {limits.STACK_LOOK_UPS}; "
             "use stacks.references.look_up"
         )
     for section, most in limits.TEMPLATE_SECTIONS.items():
-        yield from _most(f"the number of {section}", len(stack.template.get(section, {})), most)
+        yield from _check_maximum(f"the number of {section}", len(stack.template.get(section, {})), most)
     for logical_id in stack.template["Resources"]:
-        yield from _most(
+        yield from _check_maximum(
             f"the length of the logical id {logical_id[:40]}...", len(logical_id), limits.LOGICAL_ID_CHARACTERS
         )
 
 
-def _function(stack: Synthesised, properties: Properties) -> Iterator[str]:
-    yield from _between(
+def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    yield from _check_range(
         "MemorySize", properties.get("MemorySize"), limits.LAMBDA_LEAST_MEMORY_MB, limits.LAMBDA_MEMORY_MB
     )
-    yield from _between("Timeout", properties.get("Timeout"), 1, limits.LAMBDA_TIMEOUT_SECONDS)
-    yield from _most(
+    yield from _check_range("Timeout", properties.get("Timeout"), 1, limits.LAMBDA_TIMEOUT_SECONDS)
+    yield from _check_maximum(
         "the length of the description", len(properties.get("Description", "")), limits.LAMBDA_DESCRIPTION_CHARACTERS
     )
     variables = properties.get("Environment", {}).get("Variables", {})
-    size = sum(len(name) + len(str(resolved(value)).encode()) for name, value in variables.items())
-    yield from _most("the environment", size, limits.LAMBDA_ENVIRONMENT_BYTES, " bytes")
+    size = sum(len(name) + len(str(replace_references(value)).encode()) for name, value in variables.items())
+    yield from _check_maximum("the environment", size, limits.LAMBDA_ENVIRONMENT_BYTES, " bytes")
     for name in variables:
         if name.startswith(limits.LAMBDA_RESERVED_VARIABLES):
             yield f"the variable {name}: Lambda reserves names that begin with {' or '.join(limits.LAMBDA_RESERVED_VARIABLES)}"
     layers = properties.get("Layers", [])
-    yield from _most("the number of layers", len(layers), limits.LAMBDA_LAYERS)
+    yield from _check_maximum("the number of layers", len(layers), limits.LAMBDA_LAYERS)
     layer_definitions = [
         stack.template["Resources"].get(layer.get("Ref"), {}).get("Properties", {}) for layer in layers
     ]
@@ -149,16 +149,16 @@ def _function(stack: Synthesised, properties: Properties) -> Iterator[str]:
         properties.get("Code", {}),
         *(layer_properties.get("Content", {}) for layer_properties in layer_definitions),
     ]
-    size = sum(_unpacked(stack, part) for part in content)
-    yield from _most("the code with its layers, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
+    size = sum(_measure_unpacked_bytes(stack, part) for part in content)
+    yield from _check_maximum("the code with its layers, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
 
 
-def _layer(stack: Synthesised, properties: Properties) -> Iterator[str]:
-    size = _unpacked(stack, properties.get("Content", {}))
-    yield from _most("the layer, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
+def _check_layer(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    size = _measure_unpacked_bytes(stack, properties.get("Content", {}))
+    yield from _check_maximum("the layer, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
 
 
-def _unpacked(stack: Synthesised, content: Properties) -> int:
+def _measure_unpacked_bytes(stack: SynthesisedStack, content: Properties) -> int:
     """Return the size of a folder's or a zip file's content, or 0 for files that are not in the assembly."""
     path = stack.files.get(str(content.get("S3Key", "")).split(".")[0])
     if path is None:
@@ -168,74 +168,76 @@ def _unpacked(stack: Synthesised, content: Properties) -> int:
     return sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
 
 
-def _role(_: Synthesised, properties: Properties) -> Iterator[str]:
-    size = sum(length(policy["PolicyDocument"]) for policy in properties.get("Policies", []))
-    yield from _most("the inline policies together", size, limits.ROLE_POLICIES_CHARACTERS, " characters")
-    trusted = length(properties.get("AssumeRolePolicyDocument", {}))
-    yield from _most("the trust policy", trusted, limits.ROLE_TRUST_CHARACTERS, " characters")
-    yield from _most(
+def _check_role(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    size = sum(estimate_json_length(policy["PolicyDocument"]) for policy in properties.get("Policies", []))
+    yield from _check_maximum("the inline policies together", size, limits.ROLE_POLICIES_CHARACTERS, " characters")
+    trusted = estimate_json_length(properties.get("AssumeRolePolicyDocument", {}))
+    yield from _check_maximum("the trust policy", trusted, limits.ROLE_TRUST_CHARACTERS, " characters")
+    yield from _check_maximum(
         "the number of managed policies", len(properties.get("ManagedPolicyArns", [])), limits.ROLE_MANAGED_POLICIES
     )
 
 
-def _state_machine(_: Synthesised, properties: Properties) -> Iterator[str]:
-    text = str(resolved(properties.get("DefinitionString", "{}")))
-    yield from _most("the definition", len(text.encode()), limits.STATE_MACHINE_DEFINITION_BYTES, " bytes")
-    for name, state in _states(json.loads(text)):
-        yield from _most(f"the length of the state's name {name[:40]}...", len(name), limits.STATE_NAME_CHARACTERS)
+def _check_state_machine(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    text = str(replace_references(properties.get("DefinitionString", "{}")))
+    yield from _check_maximum("the definition", len(text.encode()), limits.STATE_MACHINE_DEFINITION_BYTES, " bytes")
+    for name, state in _walk_states(json.loads(text)):
+        yield from _check_maximum(
+            f"the length of the state's name {name[:40]}...", len(name), limits.STATE_NAME_CHARACTERS
+        )
         for field in ("Parameters", "ItemSelector", "Result"):
             size = len(json.dumps(state.get(field, {})))
-            yield from _most(f"{field} of {name}", size, limits.STATE_PAYLOAD_BYTES, " bytes")
+            yield from _check_maximum(f"{field} of {name}", size, limits.STATE_PAYLOAD_BYTES, " bytes")
         mode = state.get("ItemProcessor", {}).get("ProcessorConfig", {}).get("Mode", "INLINE")
         most = limits.DISTRIBUTED_MAP_CONCURRENCY if mode == "DISTRIBUTED" else limits.INLINE_MAP_CONCURRENCY
-        yield from _most(f"MaxConcurrency of {name}", state.get("MaxConcurrency", 0), most)
+        yield from _check_maximum(f"MaxConcurrency of {name}", state.get("MaxConcurrency", 0), most)
 
 
-def _states(machine: Properties) -> Iterator[tuple[str, Properties]]:
+def _walk_states(machine: Properties) -> Iterator[tuple[str, Properties]]:
     """Yield the name and definition of every state, including those nested in maps and parallel branches."""
     for name, state in machine.get("States", {}).items():
         yield name, state
-        yield from _states(state.get("ItemProcessor", {}))
+        yield from _walk_states(state.get("ItemProcessor", {}))
         for branch in state.get("Branches", []):
-            yield from _states(branch)
+            yield from _walk_states(branch)
 
 
-def _alarm(_: Synthesised, properties: Properties) -> Iterator[str]:
-    about = str(resolved(properties.get("AlarmDescription", "")))
-    yield from _most("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
+def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    about = str(replace_references(properties.get("AlarmDescription", "")))
+    yield from _check_maximum("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
     metrics = [entry for entry in properties.get("Metrics", []) if "MetricStat" in entry]
-    yield from _most("the number of metrics", len(metrics), limits.ALARM_METRICS)
+    yield from _check_maximum("the number of metrics", len(metrics), limits.ALARM_METRICS)
     periods = [properties.get("Period", 0), *(metric["MetricStat"]["Period"] for metric in metrics)]
     seconds = max(periods) * properties.get("EvaluationPeriods", 1)
-    yield from _most("the time that it looks back", seconds, limits.ALARM_SECONDS, " s")
+    yield from _check_maximum("the time that it looks back", seconds, limits.ALARM_SECONDS, " s")
 
 
-def _dashboard(_: Synthesised, properties: Properties) -> Iterator[str]:
-    body = json.loads(str(resolved(properties.get("DashboardBody", "{}"))))
+def _check_dashboard(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    body = json.loads(str(replace_references(properties.get("DashboardBody", "{}"))))
     widgets = body.get("widgets", [])
-    yield from _most("the number of widgets", len(widgets), limits.DASHBOARD_WIDGETS)
+    yield from _check_maximum("the number of widgets", len(widgets), limits.DASHBOARD_WIDGETS)
     drawn = [len(widget.get("properties", {}).get("metrics", [])) for widget in widgets]
-    yield from _most("the number of metrics in one widget", max(drawn, default=0), limits.WIDGET_METRICS)
+    yield from _check_maximum("the number of metrics in one widget", max(drawn, default=0), limits.WIDGET_METRICS)
 
 
-def _integration(_: Synthesised, properties: Properties) -> Iterator[str]:
-    yield from _between(
+def _check_integration(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    yield from _check_range(
         "TimeoutInMillis", properties.get("TimeoutInMillis"), 50, limits.HTTP_API_TIMEOUT_SECONDS * 1000
     )
 
 
-def _authorizer(_: Synthesised, properties: Properties) -> Iterator[str]:
+def _check_authorizer(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
     audience = properties.get("JwtConfiguration", {}).get("Audience", [])
-    yield from _most("the number of audiences", len(audience), limits.HTTP_API_AUDIENCES)
+    yield from _check_maximum("the number of audiences", len(audience), limits.HTTP_API_AUDIENCES)
 
 
-CHECKS: Final[dict[str, Callable[[Synthesised, Properties], Iterator[str]]]] = {
-    "AWS::ApiGatewayV2::Authorizer": _authorizer,
-    "AWS::ApiGatewayV2::Integration": _integration,
-    "AWS::CloudWatch::Alarm": _alarm,
-    "AWS::CloudWatch::Dashboard": _dashboard,
-    "AWS::IAM::Role": _role,
-    "AWS::Lambda::Function": _function,
-    "AWS::Lambda::LayerVersion": _layer,
-    "AWS::StepFunctions::StateMachine": _state_machine,
+CHECKS: Final[dict[str, Callable[[SynthesisedStack, Properties], Iterator[str]]]] = {
+    "AWS::ApiGatewayV2::Authorizer": _check_authorizer,
+    "AWS::ApiGatewayV2::Integration": _check_integration,
+    "AWS::CloudWatch::Alarm": _check_alarm,
+    "AWS::CloudWatch::Dashboard": _check_dashboard,
+    "AWS::IAM::Role": _check_role,
+    "AWS::Lambda::Function": _check_function,
+    "AWS::Lambda::LayerVersion": _check_layer,
+    "AWS::StepFunctions::StateMachine": _check_state_machine,
 }

@@ -27,9 +27,9 @@ from stacks.federated import FederatedStack
 from stacks.identity import Identity
 from stacks.inference import InferenceStack, look_up_endpoints
 from stacks.project import LAMBDAS
-from stacks.routes.devices import AUTHORISER, device_authoriser
+from stacks.routes.devices import AUTHORISER, create_device_authoriser
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
-from stacks.settings import matching_setting
+from stacks.settings import read_matching_setting
 
 KeepImages = Literal["day", "never"]
 KEEP_IMAGES: Final[tuple[KeepImages, ...]] = get_args(KeepImages)
@@ -62,9 +62,9 @@ class EdgeSettings:
         if keep is None:
             raise UsageError(f"keep_images is {named!r}: expected one of {', '.join(KEEP_IMAGES)}")
         return cls(
-            cors_origins=_origins(str(node.try_get_context("cors_origins") or "")),
+            cors_origins=_parse_origins(str(node.try_get_context("cors_origins") or "")),
             keep_images=keep,
-            api_rollouts=matching_setting(node, "api_rollouts", re.compile("yes|no"), "yes or no") != "no",
+            api_rollouts=read_matching_setting(node, "api_rollouts", re.compile("yes|no"), "yes or no") != "no",
         )
 
 
@@ -110,12 +110,12 @@ class EdgeStack(Stack):
             federated=federated,
             promotion=promotion,
             urls={"SIGN_IN_URL": sign_in_url, "API_URL": api.url},
-            keeps_pictures=settings.keep_images == "day",
+            keeps_images=settings.keep_images == "day",
             signs_rollouts=settings.api_rollouts,
         )
         functions = {name: route_functions.create(name) for name in FUNCTIONS}
-        signatures = layers.with_another("signatures")
-        authoriser = device_authoriser(
+        signatures = layers.select_layers("signatures")
+        authoriser = create_device_authoriser(
             self, target=target, layers=signatures, storage=storage, publisher=publisher, lambdas=lambdas
         )
         site = WebSite(
@@ -131,7 +131,7 @@ class EdgeStack(Stack):
         page = f"{site.url}/"
         client = WebClient(self, "WebClient", identity=identity, callback_urls=[page], logout_urls=[page])
         routes = {
-            name: _route(route, functions[function].function)
+            name: _build_route(route, functions[function].function)
             for function, served in FUNCTIONS.items()
             for name, route in served.items()
         }
@@ -142,7 +142,7 @@ class EdgeStack(Stack):
             devices=authoriser.function,
         )
         self.api, self.functions = api, {**functions, AUTHORISER: authoriser, **promotion.functions}
-        self._outputs(
+        self._add_outputs(
             {
                 "ApiId": api.api.api_id,
                 "ApiUrl": api.url,
@@ -154,12 +154,12 @@ class EdgeStack(Stack):
             }
         )
 
-    def _outputs(self, values: Mapping[str, str]) -> None:
+    def _add_outputs(self, values: Mapping[str, str]) -> None:
         for name, value in values.items():
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(name)
 
 
-def _route(route: ApiRoute, function: lambda_.Function) -> Route:
+def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
     method, path = route.key.split()
     return Route(
         method=apigateway.HttpMethod[method],
@@ -172,7 +172,7 @@ def _route(route: ApiRoute, function: lambda_.Function) -> Route:
     )
 
 
-def _origins(text: str) -> tuple[str, ...]:
+def _parse_origins(text: str) -> tuple[str, ...]:
     """Split the setting `cors_origins` at commas, without duplicates. Raise `UsageError` for an entry that is not an origin."""
     found = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     wrong = [origin for origin in found if not ORIGIN.fullmatch(origin)]

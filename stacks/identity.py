@@ -10,12 +10,12 @@ from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
 from edgetrain.cdk.nag import acknowledge
-from edgetrain.cdk.physical_names import life_of_stack
+from edgetrain.cdk.physical_names import get_short_stack_id
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES
 from edgetrain.errors import UsageError
-from stacks.settings import matching_setting
+from stacks.settings import read_matching_setting
 
 #: `-c sign_in_domain=...` replaces the prefix that is derived from account and stack.
 DOMAIN_SETTING: Final = "sign_in_domain"
@@ -64,7 +64,7 @@ class IdentityStack(Stack):
         requires_second_factor: bool = False,
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: people, machine users and their scopes")
-        pool = self._pool(cognito.Mfa.REQUIRED if requires_second_factor else cognito.Mfa.OPTIONAL)
+        pool = self._create_user_pool(cognito.Mfa.REQUIRED if requires_second_factor else cognito.Mfa.OPTIONAL)
         scopes = {
             name: cognito.ResourceServerScope(scope_name=name, scope_description=about)
             for name, about in SCOPES.items()
@@ -79,14 +79,14 @@ class IdentityStack(Stack):
         )
         domain = pool.add_domain(
             "SignIn",
-            cognito_domain=cognito.CognitoDomainOptions(domain_prefix=domain_prefix or own_domain_prefix()),
+            cognito_domain=cognito.CognitoDomainOptions(domain_prefix=domain_prefix or make_default_domain_prefix()),
             managed_login_version=cognito.ManagedLoginVersion.CLASSIC_HOSTED_UI,
         )
         self.identity = Identity(pool=pool, domain=domain, resource_server=server, scopes=scopes)
         CfnOutput(self, "UserPoolIdOutput", value=pool.user_pool_id).override_logical_id("UserPoolId")
         CfnOutput(self, "SignInUrlOutput", value=domain.base_url()).override_logical_id("SignInUrl")
 
-    def _pool(self, mfa: cognito.Mfa) -> cognito.UserPool:
+    def _create_user_pool(self, mfa: cognito.Mfa) -> cognito.UserPool:
         """Create the user pool. People cannot sign up: they are invited (`edgetrain users invite`).
 
         Feature plan LITE includes everything that is used here (the classic sign-in page, custom scopes, client credentials,
@@ -119,28 +119,29 @@ class IdentityStack(Stack):
         return pool
 
 
-def own_domain_prefix() -> str:
+def make_default_domain_prefix() -> str:
     """Return the first label of the sign-in page's host, which must be unique in the region.
 
     Account and stack id make it unique. It is the same in every deployment of this stack, and changes if the stack is recreated.
     """
-    return Fn.join("-", [RESOURCE_SERVER, Aws.ACCOUNT_ID, life_of_stack()])
+    return Fn.join("-", [RESOURCE_SERVER, Aws.ACCOUNT_ID, get_short_stack_id()])
 
 
-def chosen_domain_prefix(node: Node) -> str | None:
+def read_domain_prefix(node: Node) -> str | None:
     """Return the prefix that `-c sign_in_domain=PREFIX` chooses, or None."""
     chosen = node.try_get_context(DOMAIN_SETTING)
-    return None if chosen is None else checked_domain(str(chosen))
+    return None if chosen is None else validate_domain_prefix(str(chosen))
 
 
 def requires_second_factor(node: Node) -> bool:
     """Return whether `-c second_factor=required` is set."""
     return (
-        matching_setting(node, "second_factor", re.compile("optional|required"), "optional or required") == "required"
+        read_matching_setting(node, "second_factor", re.compile("optional|required"), "optional or required")
+        == "required"
     )
 
 
-def checked_domain(prefix: str) -> str:
+def validate_domain_prefix(prefix: str) -> str:
     """Check the prefix of a Cognito sign-in domain, and return it unchanged.
 
     Raises:

@@ -72,12 +72,12 @@ class InferenceStack(Stack):
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: endpoints that serve models")
         image = (
-            ContainerImage.built(self, artifacts.image, TARGET)
+            ContainerImage.build(self, artifacts.image, TARGET)
             if serving.image_uri is None
-            else ContainerImage.ready(self, serving.image_uri)
+            else ContainerImage.from_uri(self, serving.image_uri)
         )
         shared = ServedEndpoint(self, SHARED_ENDPOINT, task=None, capacity=serving.shared, storage=storage, image=image)
-        self._output(f"{SHARED_ENDPOINT}Endpoint", shared.name)
+        self._add_output(f"{SHARED_ENDPOINT}Endpoint", shared.name)
         endpoints = {}
         for task in serving.tasks:
             name, first_model = endpoint_id(task), artifacts.first_models.get(task)
@@ -94,12 +94,12 @@ class InferenceStack(Stack):
             endpoints[task] = Endpoint(endpoint.name, endpoint.arn, first)
             # An upgrade has to lower the concurrency of the existing endpoints before the account's quota admits another one.
             shared.resource.node.add_dependency(endpoint.resource)
-            self._output(f"{name}Endpoint", endpoint.name)
+            self._add_output(f"{name}Endpoint", endpoint.name)
             if name.lower() != task:
-                self._output(f"{name}Task", task)
+                self._add_output(f"{name}Task", task)
         self.endpoints, self.shared = endpoints, Endpoint(shared.name, shared.arn, None)
 
-    def _output(self, name: str, value: str) -> None:
+    def _add_output(self, name: str, value: str) -> None:
         CfnOutput(self, f"{name}Name", value=value).override_logical_id(name)
 
 

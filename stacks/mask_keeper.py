@@ -14,17 +14,19 @@ from edgetrain import limits
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
-from edgetrain.contracts import FEWEST_MASKED
+from edgetrain.contracts import MIN_MASKED
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 from edgetrain.support.grants import Access
 from stacks.project import LAMBDAS
-from stacks.settings import matching_setting, whole_setting
+from stacks.settings import read_integer_setting, read_matching_setting
 
 #: The setting's value that deploys the keeper together with the application.
 DEPLOY: Final = "deploy"
-WANTED: Final = re.compile(rf"{DEPLOY}|\d{{12}}|arn:[a-z-]+:lambda:[a-z0-9-]+:\d{{12}}:function:[A-Za-z0-9_-]+")
+SETTING_PATTERN: Final = re.compile(
+    rf"{DEPLOY}|\d{{12}}|arn:[a-z-]+:lambda:[a-z0-9-]+:\d{{12}}:function:[A-Za-z0-9_-]+"
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,10 +51,10 @@ class KeeperSettings:
             UsageError: a value is invalid, or the smallest cohort is set for a keeper that is not deployed here.
         """
         expected = f"{DEPLOY}, the ARN of a keeper's function, or the number of the account that may ask the keeper"
-        wanted = matching_setting(node, "mask_keeper", WANTED, expected) or (DEPLOY if is_local else "")
+        wanted = read_matching_setting(node, "mask_keeper", SETTING_PATTERN, expected) or (DEPLOY if is_local else "")
         account = wanted if wanted.isdigit() else None
         is_here = wanted == DEPLOY or account is not None
-        min_clients = whole_setting(node, "mask_keeper_min_clients", FEWEST_MASKED, limits.MAX_COHORT)
+        min_clients = read_integer_setting(node, "mask_keeper_min_clients", MIN_MASKED, limits.MAX_COHORT)
         if min_clients is not None and not is_here:
             raise UsageError(
                 f"mask_keeper_min_clients is {min_clients}, but no keeper is deployed here: expected it in the deployment of the "
@@ -95,7 +97,7 @@ class MaskKeeperStack(Stack):
             timeout=Duration.seconds(limits.LAMBDA_TIMEOUT_SECONDS),
             lambdas=LAMBDAS,
         )
-        key, rounds = self._key(keeper.role), self._rounds()
+        key, rounds = self._create_key(keeper.role), self._create_rounds_table()
         policy = iam.Policy(
             self,
             "MayKeep",
@@ -114,7 +116,7 @@ class MaskKeeperStack(Stack):
         self.function_arn = keeper.function.function_arn
         CfnOutput(self, "KeeperArn", value=self.function_arn).override_logical_id("MaskKeeperArn")
 
-    def _key(self, role: iam.IRole) -> kms.Key:
+    def _create_key(self, role: iam.IRole) -> kms.Key:
         """Create a key that decrypts for only one role. Access for others would require a change of its policy."""
         key = kms.Key(
             self,
@@ -135,7 +137,7 @@ class MaskKeeperStack(Stack):
         )
         return key
 
-    def _rounds(self) -> dynamodb.Table:
+    def _create_rounds_table(self) -> dynamodb.Table:
         """Create the table in which the keeper records the rounds that it has answered."""
         return dynamodb.Table(
             self,

@@ -14,7 +14,14 @@ from edgetrain.errors import UsageError
 from stacks.central import CentralStack
 from stacks.constructs.alarms import Alarms
 from stacks.constructs.dashboard import Dashboard
-from stacks.constructs.metrics import Api, Endpoint, Federation, Watched, WatchedFunction, Workflow
+from stacks.constructs.metrics import (
+    ApiMetrics,
+    EndpointMetrics,
+    FederationMetrics,
+    MonitoredFunction,
+    MonitoredResources,
+    WorkflowMetrics,
+)
 from stacks.edge import EdgeStack
 from stacks.federated import FederatedStack
 from stacks.inference import InferenceStack, look_up_endpoints
@@ -70,33 +77,35 @@ class ObservabilityStack(Stack):
         run_functions, runs_arn = self._look_up(federated, federated.state_machine.state_machine_arn)
         training_functions, trainings_arn = self._look_up(central, central.state_machine.state_machine_arn)
         route_functions, api_id = self._look_up(edge, edge.api.api.api_id)
-        watched = Watched(
-            federation=Federation(namespace=federated.stack_name, functions=run_functions, state_machine_arn=runs_arn),
-            central=Workflow(
+        watched = MonitoredResources(
+            federation=FederationMetrics(
+                namespace=federated.stack_name, functions=run_functions, state_machine_arn=runs_arn
+            ),
+            central=WorkflowMetrics(
                 namespace=central.stack_name, functions=training_functions, state_machine_arn=trainings_arn
             ),
-            api=Api(
+            api=ApiMetrics(
                 namespace=edge.stack_name, functions=route_functions, api_id=api_id, stage=edge.api.stage.stage_name
             ),
-            endpoints={task: Endpoint(name=endpoint.name) for task, endpoint in inference.endpoints.items()},
-            shared_endpoint=None if inference.shared is None else Endpoint(name=inference.shared.name),
+            endpoints={task: EndpointMetrics(name=endpoint.name) for task, endpoint in inference.endpoints.items()},
+            shared_endpoint=None if inference.shared is None else EndpointMetrics(name=inference.shared.name),
         )
-        alarms = Alarms(self, "Alarms", watched=watched, topic=self._topic(settings))
+        alarms = Alarms(self, "Alarms", watched=watched, topic=self._resolve_topic(settings))
         dashboard = Dashboard(self, "Overview", watched=watched, alarms=alarms.all)
         CfnOutput(self, "DashboardName", value=dashboard.dashboard.dashboard_name).override_logical_id("Dashboard")
 
     def _look_up(
         self, source: FederatedStack | CentralStack | EdgeStack, caller: str
-    ) -> tuple[dict[str, WatchedFunction], str]:
+    ) -> tuple[dict[str, MonitoredFunction], str]:
         """Look up the functions of `source`, by state or route, and `caller`, which is the id of their state machine or API."""
         names = {name: function.function.function_name for name, function in source.functions.items()}
         found = look_up(self, source, (caller, *names.values()))
         return {
-            name: WatchedFunction(name=found[names[name]], timeout_seconds=function.timeout.to_seconds())
+            name: MonitoredFunction(name=found[names[name]], timeout_seconds=function.timeout.to_seconds())
             for name, function in source.functions.items()
         }, found[caller]
 
-    def _topic(self, settings: ObservabilitySettings) -> sns.ITopic | None:
+    def _resolve_topic(self, settings: ObservabilitySettings) -> sns.ITopic | None:
         """Return the topic that alarms notify: the given one, a new one for an email address, or None."""
         if settings.alarm_topic_arn:
             return sns.Topic.from_topic_arn(self, "Topic", settings.alarm_topic_arn)

@@ -22,7 +22,7 @@ from edgetrain.cdk.container_image import IMAGE_URI
 from edgetrain.cdk.served_endpoint import DEFAULT_MEMORY_MB, Capacity
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import UsageError
-from stacks.settings import matching_setting
+from stacks.settings import read_matching_setting
 
 #: The first has a model from the beginning; the other's endpoint waits until a model is trained.
 DEFAULT_TASKS: Final = f"{PRETRAINED_TASK},detection"
@@ -40,7 +40,7 @@ class Serving:
     is_deployed: bool = True
 
 
-def serving_of(app: App) -> Serving:
+def read_serving_settings(app: App) -> Serving:
     """Read the endpoints' settings from the context.
 
     Raises:
@@ -53,35 +53,35 @@ def serving_of(app: App) -> Serving:
 
     def read_capacity(name: str) -> Capacity:
         return replace(
-            serverless, instance_type=matching_setting(app.node, name, INSTANCE_TYPE, "one like ml.c5.large")
+            serverless, instance_type=read_matching_setting(app.node, name, INSTANCE_TYPE, "one like ml.c5.large")
         )
 
-    tasks = _tasks(str(read_setting("serve", DEFAULT_TASKS)))
+    tasks = _parse_tasks(str(read_setting("serve", DEFAULT_TASKS)))
     # Endpoints on instances count, too: while one replaces a serverless endpoint, both exist.
     share = max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // (len(tasks) + 1), 1)
     serverless = Capacity(
-        memory_mb=_memory(read_setting("serverless_memory", DEFAULT_MEMORY_MB)),
-        max_concurrency=_whole("serverless_concurrency", read_setting("serverless_concurrency", share)),
+        memory_mb=_parse_memory(read_setting("serverless_memory", DEFAULT_MEMORY_MB)),
+        max_concurrency=_parse_concurrency("serverless_concurrency", read_setting("serverless_concurrency", share)),
     )
     return Serving(
         tasks=tasks,
-        is_deployed=matching_setting(app.node, "endpoints", re.compile("yes|no"), "yes or no") != "no",
+        is_deployed=read_matching_setting(app.node, "endpoints", re.compile("yes|no"), "yes or no") != "no",
         own=read_capacity("instance_type"),
         shared=read_capacity("shared_instance_type"),
-        image_uri=matching_setting(
+        image_uri=read_matching_setting(
             app.node, "image_uri", IMAGE_URI, "ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG"
         ),
     )
 
 
-def _tasks(text: str) -> tuple[str, ...]:
+def _parse_tasks(text: str) -> tuple[str, ...]:
     named = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     if not named or not all(re.fullmatch(keys.ID_PATTERN, task) for task in named):
         raise UsageError(f"serve is {text!r}: expected the names of one or more tasks, comma separated")
     return named
 
 
-def _memory(value: Any) -> int:
+def _parse_memory(value: Any) -> int:
     if str(value) not in map(str, limits.SERVERLESS_MEMORY_MB):
         raise UsageError(
             f"serverless_memory is {value!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))} (MB)"
@@ -89,7 +89,7 @@ def _memory(value: Any) -> int:
     return int(value)
 
 
-def _whole(name: str, value: Any) -> int:
+def _parse_concurrency(name: str, value: Any) -> int:
     if not re.fullmatch(r"\d{1,6}", str(value)) or not 1 <= int(value) <= limits.SERVERLESS_CONCURRENCY:
         raise UsageError(f"{name} is {value!r}: expected a whole number from 1 to {limits.SERVERLESS_CONCURRENCY}")
     return int(value)

@@ -36,7 +36,7 @@ KEYS: Final = frozenset(
     }
 )
 #: Keys of the CDK itself in the context: feature flags, and cached lookups.
-NOT_OURS: Final = ("@", "aws:", "aws-cdk:", "cli-")
+CDK_KEY_PREFIXES: Final = ("@", "aws:", "aws-cdk:", "cli-")
 #: The variable that the CDK's command line sets if it knows the target region.
 REGION_VARIABLE: Final = "CDK_DEFAULT_REGION"
 #: The hosts in the templates and in the web app's policy belong to this partition.
@@ -54,7 +54,7 @@ SERVICES: Final = {
 ARN: Final = re.compile(r"arn:[a-z-]+:[a-z]+:(?P<region>[a-z0-9-]+):")
 IMAGE: Final = re.compile(r"\d{12}\.dkr\.ecr\.(?P<region>[a-z0-9-]+)\.")
 #: Setting -> a pattern that finds its region, the required region (None: that of the deployment), and the reason.
-PLACES: Final = {
+REGION_RULES: Final = {
     "image_uri": (IMAGE, None, "because SageMaker accepts no image from another region"),
     "training_image_uri": (IMAGE, None, "because SageMaker accepts no image from another region"),
     "alarm_topic_arn": (ARN, None, "because alarms cannot notify a topic in another region"),
@@ -70,14 +70,14 @@ def check_keys(context: Mapping[str, Any]) -> None:
         UsageError: the message names the key, and the most similar known one.
     """
     for key in context:
-        if key in KEYS or key.startswith(NOT_OURS) or ":" in key:
+        if key in KEYS or key.startswith(CDK_KEY_PREFIXES) or ":" in key:
             continue
         near = get_close_matches(key, KEYS, n=1)
         expected = f"did you mean {near[0]}?" if near else f"expected one of {', '.join(sorted(KEYS))}"
         raise UsageError(f"-c {key}: there is no such setting: {expected}")
 
 
-def matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: str) -> str | None:
+def read_matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: str) -> str | None:
     """Return the context's setting `name`, which must match `pattern`, or None if it is not set.
 
     Raises:
@@ -91,22 +91,24 @@ def matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: 
     return str(found)
 
 
-def whole_setting(node: Node, name: str, least: int, most: int) -> int | None:
+def read_integer_setting(node: Node, name: str, least: int, most: int) -> int | None:
     """Return the context's setting `name` as an integer, or None if it is not set.
 
     Raises:
         UsageError: it is not a whole number from `least` to `most`.
     """
     expected = f"a whole number from {least} to {most}"
-    found = matching_setting(node, name, re.compile(r"[0-9]{1,9}"), expected)
+    found = read_matching_setting(node, name, re.compile(r"[0-9]{1,9}"), expected)
     if found is not None and not least <= int(found) <= most:
         raise UsageError(f"{name} is {found}: expected {expected}")
     return None if found is None else int(found)
 
 
-def memory_setting(node: Node, name: str) -> int:
+def read_memory_setting(node: Node, name: str) -> int:
     """Return a memory size in megabytes from the context; the default gives one vCPU. Raise `UsageError` if it is out of range."""
-    return whole_setting(node, name, limits.LEAST_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB) or limits.LAMBDA_VCPU_MB
+    return (
+        read_integer_setting(node, name, limits.MIN_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB) or limits.LAMBDA_VCPU_MB
+    )
 
 
 def check_region(region: str | None) -> None:
@@ -129,13 +131,13 @@ def check_region(region: str | None) -> None:
         raise UsageError(f"region {region} has no {', '.join(missing)}: choose another region")
 
 
-def check_places(context: Mapping[str, Any], region: str | None) -> None:
+def check_resource_regions(context: Mapping[str, Any], region: str | None) -> None:
     """Check that the context's resources are in the required regions. Values that are neither ARNs nor image URIs are checked elsewhere.
 
     Raises:
         UsageError: the message names the setting, its region and the expected one.
     """
-    for name, (pattern, needed, why) in PLACES.items():
+    for name, (pattern, needed, why) in REGION_RULES.items():
         found = pattern.match(str(context.get(name) or ""))
         expected = needed or region
         if found and expected and found["region"] != expected:
@@ -167,10 +169,10 @@ def check_settings(context: Mapping[str, Any]) -> None:
     check_concurrency(context.get("lambda_concurrency"))
     region = os.environ.get(REGION_VARIABLE)
     check_region(region)
-    check_places(context, region)
+    check_resource_regions(context, region)
 
 
-def project_context() -> dict[str, Any]:
+def read_project_context() -> dict[str, Any]:
     """Return the settings in cdk.json."""
     settings: dict[str, Any] = json.loads((PROJECT / "cdk.json").read_text())["context"]
     return settings

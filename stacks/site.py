@@ -10,7 +10,7 @@ from aws_cdk import Stack
 from constructs import Construct, Node
 
 from edgetrain.cdk import Site
-from edgetrain.cdk.least_privilege_function import architecture_of
+from edgetrain.cdk.least_privilege_function import to_lambda_architecture
 from edgetrain.cdk.targets import TARGET_KEY
 from edgetrain.contracts import SitePolicy
 from edgetrain.deployment.targets import Target
@@ -24,7 +24,7 @@ NO_SITE: Final = "none"
 ACCOUNT_VARIABLE: Final = "CDK_DEFAULT_ACCOUNT"
 
 
-def site_policy(node: Node, target: Target) -> SitePolicy | None:
+def read_site_policy(node: Node, target: Target) -> SitePolicy | None:
     """Return the site policy of `-c site=FILE` or `-c site=JSON`, or None if the application is the operator's.
 
     Without the setting, `site.toml` is used if it exists: on AWS, and in the embedded cloud if the credentials are for its account.
@@ -77,4 +77,4 @@ class SiteStack(Stack):
         )
         self.node.set_context(TARGET_KEY, target.name)
         settings = json.loads(policy.as_deployed())
-        self.site = Site(self, "Site", policy=settings, architecture=architecture_of(target))
+        self.site = Site(self, "Site", policy=settings, architecture=to_lambda_architecture(target))

@@ -19,7 +19,7 @@ from edgetrain.runtime.detector import Detector
 BANDS: Final = {"train": (0, 158), "test": (158, 303)}
 #: A coin gets a box if this fraction of its box is in the image.
 VISIBLE: Final = 0.3
-PICTURE: Final = Path(__file__).parents[1] / "docs" / "images" / "coins.jpg"
+IMAGE: Final = Path(__file__).parents[1] / "docs" / "images" / "coins.jpg"
 
 
 def write_set(folder: Path, train: int = 40, test: int = 12) -> Path:
@@ -27,8 +27,8 @@ def write_set(folder: Path, train: int = 40, test: int = 12) -> Path:
     for split, count in (("train", train), ("test", test)):
         for kind in ("images", "labels"):
             (folder / kind / split).mkdir(parents=True)
-        for number, (picture, boxes) in enumerate(sections(split, count)):
-            picture.save(folder / "images" / split / f"{split}{number}.jpg", quality=92)
+        for number, (image, boxes) in enumerate(sections(split, count)):
+            image.save(folder / "images" / split / f"{split}{number}.jpg", quality=92)
             rows = np.concatenate([(boxes[:, :2] + boxes[:, 2:]) / 2, boxes[:, 2:] - boxes[:, :2]], 1)
             lines = (f"0 {' '.join(f'{value:.5f}' for value in row)}\n" for row in rows)
             (folder / "labels" / split / f"{split}{number}.txt").write_text("".join(lines))
@@ -66,9 +66,9 @@ def _coins() -> npt.NDArray[np.int64]:
 def main() -> None:
     """Draw what the detector in a folder finds in three test images."""
     detector, sheet = Detector(Path(sys.argv[1])), Image.new("RGB", (3 * 324 - 4, 240), "white")
-    for number, (picture, _) in enumerate(sections("test", 3)):
-        pen = ImageDraw.Draw(picture)
-        for found in detector.detect(np.asarray(picture)):
+    for number, (image, _) in enumerate(sections("test", 3)):
+        pen = ImageDraw.Draw(image)
+        for found in detector.detect(np.asarray(image)):
             box = (320 * found.xmin, 240 * found.ymin, 320 * found.xmax - 1, 240 * found.ymax - 1)
             pen.rectangle(box, outline="#ffd23f", width=2)
             pen.text(
@@ -79,8 +79,8 @@ def main() -> None:
                 stroke_width=2,
                 stroke_fill="black",
             )
-        sheet.paste(picture, (324 * number, 0))
-    sheet.save(PICTURE, quality=85)
+        sheet.paste(image, (324 * number, 0))
+    sheet.save(IMAGE, quality=85)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from tools import pages
 PAGE: Final = Path(__file__).parents[1] / "docs" / "deploying.md"
 #: The example: what the page says above the table.
 COHORTS: Final = (10, 100, 1_000)
-MOST_FUNCTIONS: Final = 100
+MAX_FUNCTIONS: Final = 100
 ROUNDS: Final = 10
 MODEL_BYTES: Final = 4_000_000
 CLIENT_SECONDS: Final = 10.0
@@ -36,7 +36,7 @@ def table() -> str:
     head = ["clients in each round", "functions at once", *COLUMNS, "total", "left in S3", "storage, each month"]
     rows = [f"| {' | '.join(head)} |", f"| {' | '.join(['---:'] * len(head))} |"]
     for clients in COHORTS:
-        functions = min(clients, MOST_FUNCTIONS)
+        functions = min(clients, MAX_FUNCTIONS)
         run_input = RunInput(task="example", rounds=ROUNDS, clients_per_round=clients, max_concurrency=functions)
         rounds = example_rounds(clients, functions, run_input.updates_per_tile)
         lines = lines_of(rounds, run_input, MODEL_BYTES)

@@ -28,7 +28,7 @@ FOLDER = Path(__file__).parents[1] / "web" / "tests" / "golden"
 #: Tolerances for models on different CPUs, and for everything else, which differs by the last bits of an exponential.
 OF_THE_MODEL, OF_STEPS, OF_NUMPY = 2e-3, 1e-5, 1e-9
 SEED = 20
-PICTURES_MIN_SCORE = 0.3
+IMAGES_MIN_SCORE = 0.3
 #: A very small detector: 2 x 2 cells with 3 anchors and 1 with 3, two classes and the background.
 SMALL = DetectorSpec(
     task="small",
@@ -260,17 +260,17 @@ def _pictures(files: list[Path]) -> list[dict[str, Any]]:
             (model / part).write_bytes(body)
         detector = Detector(model)
         for file in files:
-            picture = read_picture(file.read_bytes())
-            detections = detector.detect(picture.rgb, min_score=PICTURES_MIN_SCORE)
-            seen = resize(picture.rgb, objects.INPUT.height, objects.INPUT.width)
+            image = read_picture(file.read_bytes())
+            detections = detector.detect(image.rgb, min_score=IMAGES_MIN_SCORE)
+            seen = resize(image.rgb, objects.INPUT.height, objects.INPUT.width)
             cases.append(
                 {
                     "name": file.name,
-                    "height": picture.height,
-                    "width": picture.width,
-                    "rgb": base64.b64encode(picture.rgb.tobytes()).decode(),
+                    "height": image.height,
+                    "width": image.width,
+                    "rgb": base64.b64encode(image.rgb.tobytes()).decode(),
                     "resized_sum": int(seen.sum(dtype=np.int64)),
-                    "min_score": PICTURES_MIN_SCORE,
+                    "min_score": IMAGES_MIN_SCORE,
                     "labels": [detector.spec.labels[detection.label] for detection in detections],
                     "expected": [detection.row() for detection in detections],
                 }

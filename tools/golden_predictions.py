@@ -15,9 +15,9 @@ import numpy as np
 
 from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
-from edgetrain.prediction.answers import Answers, probabilities
-from edgetrain.prediction.interfaces import interface_of
-from edgetrain.prediction.reading import file_of
+from edgetrain.prediction.answers import Answers, logits_to_probabilities
+from edgetrain.prediction.interfaces import describe_interface
+from edgetrain.prediction.reading import read_input_file
 from edgetrain.runtime.examples import checked_inputs
 from edgetrain.tables.columns import Category, Column, Columns, Date, Number
 from edgetrain.tables.examples import Form
@@ -172,8 +172,10 @@ def answers_cases() -> list[Case]:
     )
     cases = []
     for kind, labels, steps, logits in kinds:
-        raw, interface = np.reshape(logits, (1, *steps, -1)), interface_of(spec_of((1,), labels, kind, steps))
-        (answer,) = Answers(interface, raw if kind == "regression" else probabilities(kind, raw)).documents()
+        raw, interface = np.reshape(logits, (1, *steps, -1)), describe_interface(spec_of((1,), labels, kind, steps))
+        (answer,) = Answers(
+            interface, raw if kind == "regression" else logits_to_probabilities(kind, raw)
+        ).to_documents()
         cases.append({"task": {"kind": kind, "labels": labels, "steps": steps}, "logits": logits, "expected": answer})
     return cases
 
@@ -182,7 +184,7 @@ def _read(spec: TaskSpec, name: str, body: bytes) -> Any:
     form = Form.of_spec(spec)[0] if TABLE_COLUMNS in spec.preprocessing else None
     with tempfile.TemporaryDirectory() as folder:
         (file := Path(folder, name)).write_bytes(body)
-        return file_of(interface_of(spec), form, file)
+        return read_input_file(describe_interface(spec), form, file)
 
 
 def _encoded(columns: Columns, name: str, text: str) -> Case:

@@ -16,10 +16,10 @@ import numpy.typing as npt
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
 from edgetrain.federated import weights
-from edgetrain.federated.bounds import norm_of
-from edgetrain.federated.protocol.assignment import Assignment, draws_of
-from edgetrain.federated.sums.number_format import choose
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.federated.bounds import compute_norm
+from edgetrain.federated.protocol.assignment import Assignment, make_client_rng
+from edgetrain.federated.sums.number_format import choose_number_format
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.digits import Digits
@@ -72,7 +72,7 @@ def handwriting_cases() -> list[dict[str, Any]]:
 
 def safetensors_cases() -> list[dict[str, Any]]:
     """Return files byte by byte. `tensors` are float32, written as JSON numbers."""
-    metadata = weights.update_metadata(
+    metadata = weights.make_update_metadata(
         run_id="digits-1", round_number=3, client="browser-0f", base_sha256="ab" * 32, num_examples=40
     )
     files: list[tuple[list[tuple[str, list[int], list[float]]], dict[str, str]]] = [
@@ -93,7 +93,7 @@ def draws_cases() -> list[dict[str, Any]]:
     """Return the order of examples in the first two passes of a client's training."""
     cases = []
     for seed, round_number, client, examples in ((*CLIENT, 10), (0, 1, "a", 1), (2**40 + 5, 100, "0" * 60, 300)):
-        draws = draws_of(seed, round_number, client)
+        draws = make_client_rng(seed, round_number, client)
         expected = [draws.permutation(examples).tolist() for _ in range(2)]
         arguments = {"seed": seed, "round": round_number, "client": client, "examples": examples}
         cases.append({**arguments, "expected": expected})
@@ -156,12 +156,12 @@ def training_cases(folder: Path, name: str = PROGRAM) -> list[dict[str, Any]]:
     cases: list[dict[str, Any]] = [{**examples, "expected": {"logits": program.infer(base, x)[:3].tolist()}}]
     for changed in SETTINGS:
         settings = ClientSettings(**{"learning_rate": 0.2, **changed})
-        outcome = program.train(base, x, {spec.y[0].name: labels}, settings, draws_of(*CLIENT), deadline=None)
+        outcome = program.train(base, x, {spec.y[0].name: labels}, settings, make_client_rng(*CLIENT), deadline=None)
         delta = {tensor.name: outcome.weights[tensor.name] - base[tensor.name] for tensor in spec.weights}
         expected = {
             "loss": outcome.loss,
             "steps": outcome.steps,
-            "norm": norm_of(delta.values()),
+            "norm": compute_norm(delta.values()),
             "samples": _samples(delta),
         }
         cases.append({"settings": settings.model_dump(), "expected": expected})
@@ -177,7 +177,7 @@ def moments_cases(folder: Path) -> list[dict[str, Any]]:
     model = {tensor.name: np.full(tensor.shape, root, np.float32) for tensor in tensors} | base
     assignment = Assignment(golden_terms(number, settings, seed), client, "ab" * 32)
     update = make_update(program, model, x, {program.spec.y[0].name: labels}, assignment, deadline=math.inf)
-    norms = {name: norm_of([part]) for name, part in weights.decode(update.body).items()}
+    norms = {name: compute_norm([part]) for name, part in weights.decode(update.body).items()}
     return [{"settings": settings.model_dump(), "root": root, "expected": norms}]
 
 
@@ -207,7 +207,7 @@ def golden_terms(number: int, settings: ClientSettings, seed: int) -> RoundTerms
         round=number,
         task="golden",
         settings=settings,
-        number_format=choose(1, 8.0, 1024),
+        number_format=choose_number_format(1, 8.0, 1024),
         max_examples=1024,
         max_update_norm=None,
         seed=seed,

@@ -9,7 +9,7 @@ import tensorflow as tf
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.runtime.frozen_model import LOGITS
 from edgetrain.tables.columns import Category, Columns, Date, Number
 from edgetrain.tasks.compiler.converting import frozen_program_of
@@ -37,7 +37,7 @@ def write(folder: Path = FOLDER) -> None:
     ):  # fmt: skip
         weights = draws.normal(0, scale, (spec.x.size, int(np.prod(spec.steps)) * len(spec.labels)))
         model = _frozen(spec, weights.astype(np.float32))
-        test = self_test_of(model, spec)
+        test = make_self_test(model, spec)
         if test is None:
             raise ValueError(f"the answers of {task} are not finite")
         described = spec.model_copy(update={"task": task, "title": title}).model_dump_json().encode()

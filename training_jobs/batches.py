@@ -7,27 +7,25 @@ from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 import tensorflow as tf
 
 from edgetrain import limits
 from edgetrain.detection.views import GENTLE, Views
+from edgetrain.support.array_types import Array
 
 #: If features are computed only once, an image has up to this many views (itself and augmented copies), within MAX_TOTAL_VIEWS.
-VIEWS: Final = 3
-MOST_VIEWED: Final = 3_000
-
-Array = npt.NDArray[Any]
+MAX_FIXED_VIEWS: Final = 3
+MAX_TOTAL_VIEWS: Final = 3_000
 
 
-def order_of(rows: Array, size: int, rng: np.random.Generator) -> Array:
+def shuffle_into_batches(rows: Array, size: int, rng: np.random.Generator) -> Array:
     """Return the rows in a random order, as batches [n, size]; the last one is filled up with other rows."""
     padded_count = -(-len(rows) // size) * size
     permutations = [rng.permutation(rows) for _ in range(-(-padded_count // len(rows)))]
     return np.concatenate(permutations)[:padded_count].reshape(-1, size)
 
 
-def gathered(order: Array, x: Array, *others: Array) -> Any:
+def gather_batches(order: Array, x: Array, *others: Array) -> Any:
     """Return a data set with a batch for each row of indices in `order`: from `x` as float32, and from each of the `others`."""
     all_x, *all_others = map(tf.constant, (x, *others))
 
@@ -35,11 +33,11 @@ def gathered(order: Array, x: Array, *others: Array) -> Any:
         return tf.cast(tf.gather(all_x, chosen), tf.float32), *(tf.gather(other, chosen) for other in all_others)
 
     batches = tf.data.Dataset.from_tensor_slices(order)
-    return _untuned(batches.map(gather).prefetch(2))
+    return _disable_autotune(batches.map(gather).prefetch(2))
 
 
 @contextmanager
-def computed(count: int, make_batch: Callable[[int], tuple[Array, ...]]) -> Iterator[Any]:
+def prefetch_batches(count: int, make_batch: Callable[[int], tuple[Array, ...]]) -> Iterator[Any]:
     """Yield a data set of `count` batches. A background thread calls `make_batch(number)`, one training step ahead.
 
     TensorFlow would not do that itself: it prefetches nothing from Python while its operators have to be deterministic.
@@ -58,23 +56,23 @@ def computed(count: int, make_batch: Callable[[int], tuple[Array, ...]]) -> Iter
             x, *others = (tf.ensure_shape(part, shape) for part, (_, shape) in zip(parts, formats, strict=True))
             return tf.cast(x, tf.float32), *others
 
-        yield _untuned(tf.data.Dataset.range(count).map(take_tensors))
+        yield _disable_autotune(tf.data.Dataset.range(count).map(take_tensors))
 
 
-def _untuned(batches: Any) -> Any:
+def _disable_autotune(batches: Any) -> Any:
     """Switch off the thread that tunes a pipeline: the end of an epoch would wait for it, up to a minute."""
     options = tf.data.Options()
     options.autotune.enabled = False
     return batches.with_options(options)
 
 
-def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array]:
+def add_fixed_views(images: Array, objects: Array, seed: int) -> tuple[Array, Array]:
     """Return the images and their objects, followed by mildly augmented copies of all of them if the data set is small."""
-    copies = min(VIEWS, MOST_VIEWED // len(pictures), limits.FIXED_VIEWS_BYTES // pictures.nbytes) - 1
+    copies = min(MAX_FIXED_VIEWS, MAX_TOTAL_VIEWS // len(images), limits.FIXED_VIEWS_BYTES // images.nbytes) - 1
     if copies < 1:
-        return pictures, objects
-    x, y = np.concatenate([pictures] * (1 + copies)), np.concatenate([objects] * (1 + copies))
-    views, rng = Views(pictures, objects, GENTLE), np.random.default_rng(seed)
-    for row in range(len(pictures), len(x)):
-        x[row], y[row] = views.of(row % len(pictures), rng)
+        return images, objects
+    x, y = np.concatenate([images] * (1 + copies)), np.concatenate([objects] * (1 + copies))
+    views, rng = Views(images, objects, GENTLE), np.random.default_rng(seed)
+    for row in range(len(images), len(x)):
+        x[row], y[row] = views.of(row % len(images), rng)
     return x, y

@@ -5,10 +5,8 @@ import sys
 import tarfile
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 import safetensors
 import safetensors.numpy
 
@@ -19,16 +17,16 @@ from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.pictures import PictureSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, TrainingJobInvalid
 from edgetrain.runtime.labels import CHECKS
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
 from edgetrain.tasks.files.job_archive import use_archive
 from edgetrain.tasks.registry import get_task
 from training_jobs.folders import BASE, TASK, JobFolders
 
-Array = npt.NDArray[Any]
 #: Input modes in which a channel's objects are files; `Pipe` provides a stream.
 FILE_MODES = ("File", "FastFile")
-#: The folder to which an import writes images (`edgetrain.keys.pictures_prefix`). Otherwise they are next to the COCO file.
+#: The folder to which an import writes images (`edgetrain.keys.images_prefix`). Otherwise they are next to the COCO file.
 PICTURES = "pictures"
 #: Images that are decoded at once, so that those of a large client are not in memory twice.
 DECODED_AT_ONCE = 64
@@ -58,11 +56,11 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     folder = folders.channel(name)
     annotated = sorted(folder.rglob("instances*.json")) if task.kind == "detection" else []
     if annotated:
-        return _read_pictures(task, folder, annotated)
+        return _read_images(task, folder, annotated)
     files = sorted(path for path in folder.rglob("*.safetensors") if path.is_file()) if folder.is_dir() else []
     if not files:
         raise TrainingJobInvalid(f"channel {name!r} has no .safetensors file in {folder}")
-    parts = [_read(path, task) for path in files]
+    parts = [_read_examples_file(path, task) for path in files]
     x, y = np.concatenate([part.x for part in parts]), np.concatenate([part.y for part in parts])
     if not len(x):
         raise TrainingJobInvalid(f"channel {name!r} has no examples")
@@ -72,7 +70,7 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     return Channel(x, y, sample_weight=np.concatenate(weights) if weights else None)
 
 
-def with_room(channel: Channel, most: int) -> Channel:
+def pad_objects(channel: Channel, most: int) -> Channel:
     """Pad a detector's labels to `most` objects for each image. Padding has the class -1."""
     y = np.pad(channel.y, ((0, 0), (0, most - channel.y.shape[1]), (0, 0)))
     y[:, channel.y.shape[1] :, 0] = -1
@@ -94,7 +92,7 @@ def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
     return get_task(name if file is None else str(file))
 
 
-def read_base(folders: JobFolders) -> dict[str, Array]:
+def read_base_weights(folders: JobFolders) -> dict[str, Array]:
     """Return the weights in channel `base` by name; none if there is no such channel.
 
     Raises:
@@ -123,14 +121,14 @@ def _check_mode(config: Path, name: str) -> None:
         raise TrainingJobInvalid(f"channel {name!r} comes in mode {mode}: expected {' or '.join(FILE_MODES)}")
 
 
-def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
+def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     """Decode a COCO folder into the task's examples. `annotated` are its files instances*.json, of which there must be one."""
     if len(annotated) > 1:
         raise TrainingJobInvalid(f"{folder} holds {len(annotated)} files instances*.json: expected one")
     imported = folder / PICTURES
     try:
-        pictures = imported if imported.is_dir() else annotated[0].parent
-        collection = CocoFolder(annotated[0], pictures, most_pictures=sys.maxsize)
+        images = imported if imported.is_dir() else annotated[0].parent
+        collection = CocoFolder(annotated[0], images, most_images=sys.maxsize)
         source = PictureSource(task.with_objects(collection.most_objects), collection, HoldOut(share=0), is_whole=True)
         parts = list(source)
     except DataFileInvalid as error:
@@ -146,7 +144,7 @@ def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     return Channel(x, y, collection.labels, corrected)
 
 
-def _read(path: Path, task: Task) -> Channel:
+def _read_examples_file(path: Path, task: Task) -> Channel:
     try:
         tensors: dict[str, Array] = safetensors.numpy.load_file(path)
     except (OSError, safetensors.SafetensorError) as error:

@@ -15,9 +15,9 @@ from pydantic import BaseModel, ConfigDict
 from edgetrain.federated import weights
 
 ENDING: Final = ".safetensors"
-STATE: Final = "state"
+STATE_KEY: Final = "state"
 #: How many recent checkpoints are kept: the newest, and an older one in case SageMaker has not stored the newest completely.
-KEPT: Final = 2
+KEPT_CHECKPOINTS: Final = 2
 
 Tensors = Mapping[str, npt.NDArray[Any]]
 
@@ -47,10 +47,10 @@ class Checkpoints:
     def __init__(self, folder: Path, job: str) -> None:
         self._folder, self._job = folder, job
 
-    def newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
+    def read_newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
         """Return the state and tensors of this job's last complete checkpoint whose best epoch is also stored, or None."""
         for file in sorted(self._folder.glob(f"epoch-*{ENDING}"), reverse=True):
-            checkpoint = _read(file)
+            checkpoint = _read_checkpoint(file)
             if checkpoint is not None and checkpoint[0].job == self._job and self._file(checkpoint[0].best).is_file():
                 return checkpoint
         return None
@@ -61,16 +61,18 @@ class Checkpoints:
         file = self._file(state.epoch)
         temporary = file.with_name(f".{file.name}")
         with temporary.open("wb") as opened:
-            opened.write(weights.encode(tensors, {STATE: state.model_dump_json()}))
+            opened.write(weights.encode(tensors, {STATE_KEY: state.model_dump_json()}))
             opened.flush()
             os.fsync(opened.fileno())
         temporary.replace(file)
-        kept = {self._file(epoch) for epoch in (state.best, *range(state.epoch - KEPT + 1, state.epoch + 1))}
+        kept = {
+            self._file(epoch) for epoch in (state.best, *range(state.epoch - KEPT_CHECKPOINTS + 1, state.epoch + 1))
+        }
         for old in self._folder.glob(f"epoch-*{ENDING}"):
             if old not in kept:
                 old.unlink()
 
-    def tensors_of(self, epoch: int) -> dict[str, npt.NDArray[Any]]:
+    def read_tensors(self, epoch: int) -> dict[str, npt.NDArray[Any]]:
         """Return the tensors of an existing epoch."""
         return weights.decode(self._file(epoch).read_bytes())
 
@@ -78,7 +80,7 @@ class Checkpoints:
         return self._folder / f"epoch-{epoch:05d}{ENDING}"
 
 
-def job_of(settings: Mapping[str, Any], *arrays: npt.NDArray[Any]) -> str:
+def compute_job_hash(settings: Mapping[str, Any], *arrays: npt.NDArray[Any]) -> str:
     """Return a hash of everything that affects what a job learns."""
     digest = hashlib.sha256(json.dumps(settings, sort_keys=True).encode())
     for array in arrays:
@@ -86,11 +88,12 @@ def job_of(settings: Mapping[str, Any], *arrays: npt.NDArray[Any]) -> str:
     return digest.hexdigest()
 
 
-def _read(file: Path) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
+def _read_checkpoint(file: Path) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
     """Read a checkpoint. None: it is incomplete, or is not a checkpoint."""
     try:
         with safetensors.safe_open(file, "numpy") as opened:
             metadata = opened.metadata() or {}
-            return State.model_validate_json(metadata[STATE]), {name: opened.get_tensor(name) for name in opened.keys()}  # noqa: SIM118
+            state = State.model_validate_json(metadata[STATE_KEY])
+            return state, {name: opened.get_tensor(name) for name in opened.keys()}  # noqa: SIM118
     except (OSError, ValueError, KeyError, safetensors.SafetensorError):
         return None

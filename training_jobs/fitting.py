@@ -9,7 +9,6 @@ from types import MappingProxyType
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import Assessment
@@ -20,11 +19,12 @@ from edgetrain.detection.findings import findings_in, spread_rows
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
 from edgetrain.runtime.metrics.assessing import assess_answers
 from edgetrain.runtime.metrics.evaluation import detections_in, thresholds_for
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.building import licence_files
 from edgetrain.tasks.silence import quiet
-from training_jobs.checkpoints import Checkpoints, State, job_of
+from training_jobs.checkpoints import Checkpoints, State, compute_job_hash
 from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.time_limit import TimeIsUp, TimeLimit
@@ -34,12 +34,11 @@ VALIDATION, TEST = "validation", "test"
 #: Fraction of corrected examples in an epoch: people correct few images, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
 
-Array = npt.NDArray[Any]
-Say = Callable[[str], None]
+LogLine = Callable[[str], None]
 
 
 @dataclass(frozen=True)
-class Fitted:
+class FitResult:
     """A trained Keras model with its spec and metrics. Test metrics have no prefix; the others are named as in the log.
 
     For a detector, `min_score` is the threshold for reporting an object, and detections below `doubt_score` are doubtful. `quality`
@@ -62,13 +61,13 @@ def fit(
     data: Examples,
     hyperparameters: Hyperparameters,
     checkpoints: Path,
-    log: Say,
+    log: LogLine,
     *,
     validation: tuple[Array, Array] | None = None,
     base: Mapping[str, Array] = MappingProxyType({}),
     corrected: Sequence[int] = (),
     began: float | None = None,
-) -> Fitted:
+) -> FitResult:
     """Train until the validation loss has not improved for `patience` epochs, or the time is up; keep the best epoch's weights.
 
     The same examples and hyperparameters give the same model on one type of machine, however often the job was interrupted. With several
@@ -115,20 +114,22 @@ def fit(
         base = program_weights(first.model)
     train, held_out_weight = np.arange(len(data.y)), None
     if validation is None:
-        train, held_out = split(len(data.y), hyperparameters)
+        train, held_out = split_off_validation(len(data.y), hyperparameters)
         validation = data.x[held_out], data.y[held_out]
         held_out_weight = None if data.sample_weight is None else data.sample_weight[held_out]
     with quiet():
-        learner = Learner(task, name, data.x, data.y, more_often(train, corrected), hyperparameters, data.sample_weight)
-    learner.begin_with(base)
-    validation_weights = learner.weights_of(validation[1], held_out_weight)
+        learner = Learner(
+            task, name, data.x, data.y, oversample_corrected(train, corrected), hyperparameters, data.sample_weight
+        )
+    learner.load_base_weights(base)
+    validation_weights = learner.compute_label_weights(validation[1], held_out_weight)
     if learner.task.origins.get("optimizer") == COMPILE:
         log(
             f"the model's compiled optimizer is for federated runs: "
             f"this training uses {hyperparameters.optimizer.title()} with its own settings"
         )
     settings = {**hyperparameters.model_dump(exclude={"max_seconds"}), "model": name}
-    job_hash = job_of(
+    job_hash = compute_job_hash(
         settings,
         data.x,
         data.y,
@@ -137,7 +138,7 @@ def fit(
         *([] if data.sample_weight is None else [data.sample_weight]),
     )
     saved = Checkpoints(checkpoints, job_hash)
-    state, checkpoint = State(job=job_hash), saved.newest()
+    state, checkpoint = State(job=job_hash), saved.read_newest()
     limit = TimeLimit(hyperparameters.max_seconds, time.time() if began is None else began)
     if checkpoint is not None:
         state = checkpoint[0]
@@ -145,7 +146,7 @@ def fit(
         limit.resume(state.seconds)
         log(f"continuing after epoch {state.epoch}")
     while state.epoch < hyperparameters.epochs and state.epoch - state.best < max(1, hyperparameters.patience):
-        if state.epoch and not limit.has_room():
+        if state.epoch and not limit.has_time_for_epoch():
             log(
                 f"stopping after epoch {state.epoch}: the next one would not end within {hyperparameters.max_seconds} seconds"
             )
@@ -154,7 +155,7 @@ def fit(
             with limit.epoch():
                 metrics = {
                     "train_loss": learner.epoch(state.epoch),
-                    **learner.measured(VALIDATION, *validation, validation_weights),
+                    **learner.evaluate(VALIDATION, *validation, validation_weights),
                 }
         except TimeIsUp as error:
             if not state.epoch:
@@ -163,7 +164,7 @@ def fit(
                 ) from error
             log(f"stopping in epoch {state.epoch + 1}: {hyperparameters.max_seconds} seconds are over")
             break
-        log(f"epoch={state.epoch + 1} {pairs(metrics)}")
+        log(f"epoch={state.epoch + 1} {format_metrics(metrics)}")
         if not all(map(math.isfinite, metrics.values())):
             raise ModelDiverged(
                 f"the loss is not finite after {state.epoch + 1} epochs: a smaller learning rate may help"
@@ -172,9 +173,9 @@ def fit(
         losses = [epoch[f"{VALIDATION}_loss"] for epoch in history]
         best = 1 + int(np.argmin(losses)) if hyperparameters.patience else len(history)
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
-        saved.write(state, learner.tensors())
-    learner.restore(saved.tensors_of(state.best))
-    return _finished(learner, state, data, train, validation, log)
+        saved.write(state, learner.export_state())
+    learner.restore(saved.read_tensors(state.best))
+    return _evaluate_trained_model(learner, state, data, train, validation, log)
 
 
 def _check_tunable(task: Task, name: str) -> None:
@@ -187,21 +188,21 @@ def _check_tunable(task: Task, name: str) -> None:
             )
 
 
-def _finished(
-    learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: Say
-) -> Fitted:
+def _evaluate_trained_model(
+    learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: LogLine
+) -> FitResult:
     """Evaluate the kept weights on the test set, and choose a detector's thresholds. `train` has the training examples' indices."""
     from edgetrain.tasks.tuning import round_to_half
 
     is_detector, min_score, doubt_score = learner.spec.kind == "detection", MIN_SCORE, None
     if is_detector:  # devices and browsers download its file
         round_to_half(learner.tuned)
-    tested = learner.measured(TEST, data.test_x, data.test_y)
-    log(f"kept epoch={state.best} {pairs(tested)}")
+    tested = learner.evaluate(TEST, data.test_x, data.test_y)
+    log(f"kept epoch={state.best} {format_metrics(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
     if is_detector:
         metrics |= constant_metrics(data.test_y, learner.spec.labels)
-        min_score, doubt_score = thresholds_for(learner.spec, learner.answers(validation[0]), validation[1]) or (
+        min_score, doubt_score = thresholds_for(learner.spec, learner.predict(validation[0]), validation[1]) or (
             min_score,
             None,
         )
@@ -210,24 +211,33 @@ def _finished(
     licences = licence_files(learner.model)
     quality: Quality | Assessment
     if is_detector:
-        quality = _quality(learner, data, train, min_score, is_chosen=doubt_score is not None)
+        quality = _measure_detector_quality(learner, data, train, min_score, is_chosen=doubt_score is not None)
     else:
         quality = assess_answers(
-            learner.spec, metrics, data.test_y, learner.answers(data.test_x), learner.counted(data.test_x)
+            learner.spec, metrics, data.test_y, learner.predict(data.test_x), learner.compute_label_mask(data.test_x)
         )
-    return Fitted(
-        learner.without_optimiser(), learner.spec, metrics, state.history, min_score, licences, doubt_score, quality
+    return FitResult(
+        learner.copy_without_optimiser(),
+        learner.spec,
+        metrics,
+        state.history,
+        min_score,
+        licences,
+        doubt_score,
+        quality,
     )
 
 
-def _quality(learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool) -> Quality:
+def _measure_detector_quality(
+    learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool
+) -> Quality:
     """Measure a detector at `min_score` on the test set, and on a sample of the training rows `train` without augmentation.
 
     `is_chosen` is whether that threshold was chosen on the validation set.
     """
 
     def measure(x: Array, y: Array) -> Findings:
-        return findings_in(detections_in(learner.spec, learner.answers(x)), y, learner.spec.labels, min_score)
+        return findings_in(detections_in(learner.spec, learner.predict(x)), y, learner.spec.labels, min_score)
 
     rows = np.sort(train)[spread_rows(len(train))]
     return Quality(
@@ -240,14 +250,14 @@ def _quality(learner: Learner, data: Examples, train: Array, min_score: float, *
     )
 
 
-def split(examples: int, hyperparameters: Hyperparameters) -> tuple[Any, Any]:
+def split_off_validation(examples: int, hyperparameters: Hyperparameters) -> tuple[Any, Any]:
     """Return the row numbers for training, and those for validation. A single example is used for both."""
     order = np.random.default_rng(hyperparameters.seed).permutation(examples)
     held_out = min(max(1, round(hyperparameters.validation_share * examples)), max(1, examples - 1))
     return (order[held_out:] if examples > 1 else order), order[:held_out]
 
 
-def more_often(rows: Array, corrected: Sequence[int]) -> Array:
+def oversample_corrected(rows: Array, corrected: Sequence[int]) -> Array:
     """Return the row indices, with those in `corrected` repeated until they make up `CORRECTED_SHARE` of an epoch."""
     corrected_rows = rows[np.isin(rows, corrected)]
     if not len(corrected_rows):
@@ -257,6 +267,6 @@ def more_often(rows: Array, corrected: Sequence[int]) -> Array:
     return np.concatenate([rows, *[corrected_rows] * (times - 1)])
 
 
-def pairs(metrics: Mapping[str, float]) -> str:
+def format_metrics(metrics: Mapping[str, float]) -> str:
     """Format metrics as `name=value`, which `METRIC_DEFINITIONS` match."""
     return " ".join(f"{name}={value:.6g}" for name, value in metrics.items())

@@ -12,7 +12,7 @@ from edgetrain.errors import TrainingJobInvalid
 from edgetrain.keys import ID_PATTERN
 
 
-def _unquoted(value: Any) -> Any:
+def _unquote(value: Any) -> Any:
     """Remove the quotes that SageMaker's Python SDK adds, because it sends strings as JSON."""
     if isinstance(value, str) and value.startswith('"'):
         return json.loads(value)
@@ -25,12 +25,12 @@ class Hyperparameters(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", allow_inf_nan=False)
 
     #: The task's name, or the path of its file.
-    task: Annotated[str, Field(pattern=rf"{ID_PATTERN}|\.py$"), BeforeValidator(_unquoted)]
+    task: Annotated[str, Field(pattern=rf"{ID_PATTERN}|\.py$"), BeforeValidator(_unquote)]
     #: One of the task's models; the default is the first.
-    model: Annotated[str | None, BeforeValidator(_unquoted)] = None
+    model: Annotated[str | None, BeforeValidator(_unquote)] = None
     epochs: int = Field(default=40, ge=1, le=10_000)
     batch_size: int = Field(default=32, ge=1, le=65_536)
-    optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquoted)] = Field(
+    optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquote)] = Field(
         default="adam", exclude_if=lambda name: name == "adam"
     )
     #: The maximum learning rate: it is reached within the first steps, then falls to zero along a half cosine over all epochs.
@@ -66,7 +66,7 @@ def read_hyperparameters(path: Path) -> Hyperparameters:
     try:
         return Hyperparameters.model_validate(ours)
     except ValidationError as error:
-        raise TrainingJobInvalid(_sentence(error)) from error
+        raise TrainingJobInvalid(_describe_first_error(error)) from error
 
 
 def as_strings(values: Mapping[str, object]) -> dict[str, str]:
@@ -74,7 +74,7 @@ def as_strings(values: Mapping[str, object]) -> dict[str, str]:
     return {name: str(value) for name, value in values.items() if value is not None}
 
 
-def _sentence(error: ValidationError) -> str:
+def _describe_first_error(error: ValidationError) -> str:
     """Describe the first error."""
     first = error.errors()[0]
     name = ".".join(str(part) for part in first["loc"])

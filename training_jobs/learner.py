@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec
@@ -18,6 +17,7 @@ from edgetrain.runtime.features import Features, Seen
 from edgetrain.runtime.loading import load
 from edgetrain.runtime.metrics.evaluation import scores_of
 from edgetrain.runtime.weighting import weighting_of
+from edgetrain.support.array_types import Array
 from edgetrain.support.cores import usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import built_model
@@ -28,9 +28,7 @@ WARM_UP_STEPS: Final = 100
 #: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
 LOSSES_AT_ONCE: Final = 128
 #: The last epochs have no mosaics, so that training ends on realistic images. They are `epochs` divided by this number.
-PLAIN_EPOCHS: Final = 10
-
-Array = npt.NDArray[Any]
+PLAIN_EPOCHS_DIVISOR: Final = 10
 
 
 class Learner:
@@ -97,17 +95,17 @@ class Learner:
             self._head.optimizer.build(self._head.trainable_variables)
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
-        self._weights = self.weights_of(y, sample_weight)
+        self._weights = self.compute_label_weights(y, sample_weight)
         # One image is enough work for a call, and fills a batch of any size without a remainder.
         front_spec = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
-        front: Any = None if halves is None else _interpreters(halves.front, front_spec)
+        front: Any = None if halves is None else _load_frozen_layers(halves.front, front_spec)
         self._training_features = Features(front, front_spec, limits.JOB_FEATURES_BYTES)
         self._evaluation_features = Features(front, front_spec)
         self._infer = tf.function(partial(self._head, training=False))
         #: The features and the labels of all fixed views of the training examples.
         self._fixed: tuple[Seen, Array] | None = None
 
-    def begin_with(self, base: Mapping[str, Array]) -> None:
+    def load_base_weights(self, base: Mapping[str, Array]) -> None:
         """Load initial weights from an earlier training, by their names in the training program. An empty `base` changes nothing."""
         if not base:
             return
@@ -128,27 +126,34 @@ class Learner:
 
     def epoch(self, number: int) -> float:
         """Train for one epoch, and return the mean loss. `number` counts from 0, and seeds the shuffling and the augmentation."""
-        with self._batches(number) as batches:
+        with self._make_batches(number) as batches:
             return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
-    def _batches(self, epoch: int) -> AbstractContextManager[Any]:
+    def _make_batches(self, epoch: int) -> AbstractContextManager[Any]:
         """Return a context manager that yields an epoch's shuffled batches as a `tf.data` data set."""
-        from training_jobs.batches import computed, gathered, order_of
+        from training_jobs.batches import gather_batches, prefetch_batches, shuffle_into_batches
 
         rng = np.random.default_rng([self._hyperparameters.seed, epoch])
-        order, weights = order_of(self._rows, self._batch_size, rng), [] if self._weights is None else [self._weights]
+        order, weights = (
+            shuffle_into_batches(self._rows, self._batch_size, rng),
+            [] if self._weights is None else [self._weights],
+        )
         if self.spec.kind == "detection" and (self._hyperparameters.views or self.spec.features is None):
-            return computed(len(order), self._new_views(order, epoch))
+            return prefetch_batches(len(order), self._make_view_batcher(order, epoch))
         if self.spec.features is None:
-            return nullcontext(gathered(order, self._x, self._y, *weights))
-        seen, labels = self._fixed_views()
+            return nullcontext(gather_batches(order, self._x, self._y, *weights))
+        seen, labels = self._get_fixed_views()
         order = order + len(self._y) * rng.integers(len(labels) // len(self._y), size=order.shape)
-        return computed(len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights))))
+        return prefetch_batches(
+            len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights)))
+        )
 
-    def _new_views(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
+    def _make_view_batcher(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
         """Return a function that makes batch n of `order` from newly augmented images. Mosaics never include a validation image."""
         hyperparameters = self._hyperparameters
-        has_mosaics = hyperparameters.views and epoch < hyperparameters.epochs - hyperparameters.epochs // PLAIN_EPOCHS
+        has_mosaics = (
+            hyperparameters.views and epoch < hyperparameters.epochs - hyperparameters.epochs // PLAIN_EPOCHS_DIVISOR
+        )
         strength = STRONG if hyperparameters.views else GENTLE
         partners = self._rows if has_mosaics else ()
         views = Views(self._x, self._y, strength, hyperparameters.mirror, partners)
@@ -160,43 +165,43 @@ class Learner:
 
         return make_batch
 
-    def _fixed_views(self) -> tuple[Seen, Array]:
+    def _get_fixed_views(self) -> tuple[Seen, Array]:
         """Return the cached features and labels of the fixed views: all examples, followed by each augmented copy of them."""
-        from training_jobs.batches import with_views
+        from training_jobs.batches import add_fixed_views
 
         if self._fixed is None:
             is_detector = self.spec.kind == "detection"
-            x, y = with_views(self._x, self._y, self._hyperparameters.seed) if is_detector else (self._x, self._y)
+            x, y = add_fixed_views(self._x, self._y, self._hyperparameters.seed) if is_detector else (self._x, self._y)
             mirror = self._hyperparameters.mirror and is_detector
             self._fixed = self._training_features.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
         return self._fixed
 
-    def weights_of(self, y: Array, sample_weight: Array | None) -> Array | None:
+    def compute_label_weights(self, y: Array, sample_weight: Array | None) -> Array | None:
         """Return the weight of each label in the loss, or None if the task has no weights."""
         spec = self.spec
         return weighting_of(y, self._steps, None, spec.class_weight, sample_weight).weights if spec.weighted else None
 
-    def measured(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
+    def evaluate(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
         """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`. `weights` are those of the labels in the loss."""
         size = self._hyperparameters.batch_size
-        answers, filled = self.answers(x), _filled(len(x), size)
+        answers, filled = self.predict(x), _pad_to_whole_batches(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
-        counted = self.counted(x)
-        scores = {"loss": _mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
+        counted = self.compute_label_mask(x)
+        scores = {"loss": _compute_masked_mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
         if math.isfinite(scores["loss"]):
-            scores |= scores_of(self.spec, answers, y, self._own_metrics, counted)
+            scores |= scores_of(self.spec, answers, y, self._compute_custom_metrics, counted)
         return {f"{part}_{name}": value for name, value in scores.items()}
 
-    def answers(self, x: Array) -> Array:
+    def predict(self, x: Array) -> Array:
         """Return the model's outputs for `x` in inference mode."""
         seen, size = self._evaluation_features.of(x), self._hyperparameters.batch_size
-        batches = (seen(rows).astype(np.float32) for rows in _filled(len(x), size).reshape(-1, size))
-        with _unfused():
+        batches = (seen(rows).astype(np.float32) for rows in _pad_to_whole_batches(len(x), size).reshape(-1, size))
+        with _disable_fusion():
             return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
 
-    def counted(self, x: Array) -> Array | None:
+    def compute_label_mask(self, x: Array) -> Array | None:
         """Return which labels are not padding, or None if the model masks nothing."""
         from edgetrain.tasks.keras_internals import get_keras_mask
 
@@ -205,24 +210,24 @@ class Learner:
         batches = np.split(x.astype(np.float32), range(LOSSES_AT_ONCE, len(x), LOSSES_AT_ONCE))
         return np.concatenate([np.asarray(get_keras_mask(self.model(batch, training=False))) for batch in batches])
 
-    def _own_metrics(self, y: Array, answers: Array, counted: Array | None) -> dict[str, float]:
+    def _compute_custom_metrics(self, y: Array, answers: Array, counted: Array | None) -> dict[str, float]:
         """Return the metrics that the task defines as functions."""
         own = self.model.own_metrics
         return {
-            name: _mean(np.asarray(measure.each(y.astype(np.float32), answers, self._steps)), counted)
+            name: _compute_masked_mean(np.asarray(measure.each(y.astype(np.float32), answers, self._steps)), counted)
             for name, measure in own.items()
         }
 
-    def tensors(self) -> dict[str, Array]:
+    def export_state(self) -> dict[str, Array]:
         """Return everything that a training step changes, by variable path: the weights and the optimiser's state."""
-        return {variable.path: np.asarray(variable.numpy()) for variable in self._variables()}
+        return {variable.path: np.asarray(variable.numpy()) for variable in self._list_variables()}
 
     def restore(self, tensors: Mapping[str, Array]) -> None:
         """Set the weights and the optimiser's state to those from `export_state`."""
-        for variable in self._variables():
+        for variable in self._list_variables():
             variable.assign(tensors[variable.path])
 
-    def without_optimiser(self) -> Any:
+    def copy_without_optimiser(self) -> Any:
         """Return a model without the optimiser, which can be loaded anywhere: a saved optimiser would include our own loss."""
         from edgetrain.tasks.copies import with_weights
 
@@ -233,12 +238,12 @@ class Learner:
         copy.loss, copy.own_metrics = self._loss, self.model.own_metrics
         return copy
 
-    def _variables(self) -> list[Any]:
+    def _list_variables(self) -> list[Any]:
         return [*self._head.variables, *self._head.optimizer.variables]
 
 
 @contextmanager
-def _unfused() -> Iterator[None]:
+def _disable_fusion() -> Iterator[None]:
     """Keep TensorFlow from fusing the operators of graphs: with oneDNN, it gets some slopes of LeakyReLU wrong."""
     import tensorflow as tf
 
@@ -250,16 +255,16 @@ def _unfused() -> Iterator[None]:
         tf.config.optimizer.set_experimental_options({"remapping": before})
 
 
-def _mean(values: Array, counted: Array | None) -> float:
+def _compute_masked_mean(values: Array, counted: Array | None) -> float:
     return float((values if counted is None else values[counted]).mean())
 
 
-def _filled(examples: int, size: int) -> Array:
+def _pad_to_whole_batches(examples: int, size: int) -> Array:
     """Return the indices of all examples, followed by the first ones again until the last batch of `size` is full."""
     return np.arange(-(-examples // size) * size) % examples
 
 
-def _interpreters(front: Any, spec: TaskSpec) -> Any:
+def _load_frozen_layers(front: Any, spec: TaskSpec) -> Any:
     """Export a model's frozen first layers and load them into LiteRT, which runs them several times as fast as TensorFlow."""
     from edgetrain.tasks.compiler.exporting import export_front
 

@@ -85,16 +85,20 @@ def train_locally(
         "tune_backbone": tune_backbone,
         "seed": seed,
     }
-    _lay_out(folders, chosen, source, as_strings({"task": named, "model": chosen_model(chosen, model), **settings}))
+    _write_job_input(
+        folders, chosen, source, as_strings({"task": named, "model": chosen_model(chosen, model), **settings})
+    )
     for note in () if source is None else source.notes:
         progress(shortened(note))
     started = time.monotonic()
-    _run(folders, progress)
+    _run_job_process(folders, progress)
     trained = TrainedModel.model_validate_json((folders.model / keys.MANIFEST_FILE).read_bytes())
     return CentralResult(trained.metrics, folders.model, time.monotonic() - started, trained.quality)
 
 
-def _lay_out(folders: JobFolders, task: Task, source: ClientSource | None, hyperparameters: dict[str, str]) -> None:
+def _write_job_input(
+    folders: JobFolders, task: Task, source: ClientSource | None, hyperparameters: dict[str, str]
+) -> None:
     """Delete an earlier job's output, and write this job's channels and configuration files."""
     shutil.rmtree(folders.model, ignore_errors=True)
     shutil.rmtree(folders.checkpoints, ignore_errors=True)
@@ -106,7 +110,7 @@ def _lay_out(folders: JobFolders, task: Task, source: ClientSource | None, hyper
     folders.hyperparameters.write_text(json.dumps(hyperparameters, indent=2))
 
 
-def _run(folders: JobFolders, progress: Callable[[str], None]) -> None:
+def _run_job_process(folders: JobFolders, progress: Callable[[str], None]) -> None:
     project = str(Path(__file__).parents[1])
     paths = [project, *filter(None, [os.environ.get("PYTHONPATH")])]
     environment = {**os.environ, BASE_VARIABLE: str(folders.base), "PYTHONPATH": os.pathsep.join(paths)}
@@ -122,10 +126,10 @@ def _run(folders: JobFolders, progress: Callable[[str], None]) -> None:
                 job.kill()
                 job.wait()
         if code != 0:
-            raise TrainingJobFailed(f"the training job ended with {code}: {_reason(folders, errors)}")
+            raise TrainingJobFailed(f"the training job ended with {code}: {_read_failure_reason(folders, errors)}")
 
 
-def _reason(folders: JobFolders, errors: IO[bytes]) -> str:
+def _read_failure_reason(folders: JobFolders, errors: IO[bytes]) -> str:
     """Return the content of `output/failure`, or else the end of the job's standard error."""
     if folders.failure.is_file():
         return folders.failure.read_text()

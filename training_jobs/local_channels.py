@@ -26,13 +26,13 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
         UsageError: the task has no data of its own.
         DataFileInvalid: a file does not have the expected layout, or there are no training or no test examples.
     """
-    parts = _own_parts(task) if source is None else source
+    parts = _load_task_parts(task) if source is None else source
     for name in CHANNELS:
         shutil.rmtree(folders.channel(name), ignore_errors=True)
-    channels: dict[str, _Channel] = {}
+    channels: dict[str, _ChannelWriter] = {}
     for part in parts:
         if part.split not in channels:
-            channels[part.split] = _Channel(folders.channel(part.split))
+            channels[part.split] = _ChannelWriter(folders.channel(part.split))
         channels[part.split].add(part)
     for name, what in ((TRAIN, "training"), (TEST, "test")):
         if name not in channels:
@@ -42,7 +42,7 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
     return [name for name in CHANNELS if name in channels]
 
 
-def _own_parts(task: Task) -> list[ClientPart]:
+def _load_task_parts(task: Task) -> list[ClientPart]:
     """Return the training and test examples that the task itself provides."""
     data = load_examples(task)
     return [
@@ -51,7 +51,7 @@ def _own_parts(task: Task) -> list[ClientPart]:
     ]
 
 
-class _Channel:
+class _ChannelWriter:
     """Writes the folder of a channel: a safetensors file for each part, or the parts' images with one COCO file."""
 
     def __init__(self, folder: Path) -> None:
@@ -67,13 +67,13 @@ class _Channel:
             (self._folder / f"{part.client or '_'}.safetensors").write_bytes(weights.encode(tensors))
             return
         (self._folder / PICTURES).mkdir(exist_ok=True)
-        for picture in part.pictures:
-            body = picture.read()
+        for image in part.pictures:
+            body = image.read()
             self._pictures += 1
             name = f"{self._pictures}.{'png' if media_type(body) == PNG else 'jpg'}"
             (self._folder / PICTURES / name).write_bytes(body)
-            self._images.add({**picture.entry, "file_name": name, "original_name": picture.entry["file_name"]})
-            for annotation in picture.objects:
+            self._images.add({**image.entry, "file_name": name, "original_name": image.entry["file_name"]})
+            for annotation in image.objects:
                 self._annotations.add(annotation)
 
     def finish(self, labels: tuple[str, ...]) -> None:

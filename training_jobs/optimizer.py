@@ -10,9 +10,9 @@ from edgetrain.federated import orthogonal
 from edgetrain.tasks.keras_internals import variable_key
 
 #: The learning rate of layers that `tune_backbone` unfreezes, relative to the others': larger steps would erase what they have learned.
-RATE_SHARE: Final = 0.01
+PRETRAINED_RATE_FACTOR: Final = 0.01
 #: Added to a norm, so that a momentum of zero gives no step.
-LEAST_NORM: Final = 1e-20
+MIN_NORM: Final = 1e-20
 
 
 class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
@@ -31,14 +31,14 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         if self.built:
             return
         super().build(variables)
-        matrices = [variable for variable in variables if self._muon and orthogonal.matrix_shape(variable.shape)]
+        matrices = [variable for variable in variables if self._muon and orthogonal.get_matrix_shape(variable.shape)]
         self._muon_indices = {variable_key(self, variable): place for place, variable in enumerate(matrices)}
         self._muon_momenta = [self.add_variable_from_reference(variable, "muon") for variable in matrices]
 
     def update_step(self, gradient: Any, variable: Any, learning_rate: Any) -> None:
         """Update one variable with Adam, or with Muon's orthogonalised Nesterov momentum."""
         key = variable_key(self, variable)
-        rate = learning_rate * (RATE_SHARE if key in self._pretrained else 1.0)
+        rate = learning_rate * (PRETRAINED_RATE_FACTOR if key in self._pretrained else 1.0)
         if key not in self._muon_indices:
             super().update_step(gradient, variable, rate)
             return
@@ -46,17 +46,19 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
         new_momentum = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
         self.assign(momentum, new_momentum)
         nesterov = tf.reshape(
-            self.beta_1 * new_momentum + (1 - self.beta_1) * gradient, orthogonal.matrix_shape(variable.shape)
+            self.beta_1 * new_momentum + (1 - self.beta_1) * gradient, orthogonal.get_matrix_shape(variable.shape)
         )
-        self.assign_sub(variable, tf.cast(rate, variable.dtype) * tf.reshape(direction(nesterov), variable.shape))
+        self.assign_sub(
+            variable, tf.cast(rate, variable.dtype) * tf.reshape(compute_muon_direction(nesterov), variable.shape)
+        )
 
 
-def direction(momentum: Any) -> Any:
+def compute_muon_direction(momentum: Any) -> Any:
     """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it, as `edgetrain.federated.orthogonal` does in NumPy."""
     rows, columns = momentum.shape
     if rows > columns:
-        return tf.transpose(direction(tf.transpose(momentum)))
-    x, (a, b, c) = momentum / (tf.norm(momentum) + LEAST_NORM), orthogonal.COEFFICIENTS
+        return tf.transpose(compute_muon_direction(tf.transpose(momentum)))
+    x, (a, b, c) = momentum / (tf.norm(momentum) + MIN_NORM), orthogonal.COEFFICIENTS
     for _ in range(orthogonal.ITERATIONS):
         square = tf.matmul(x, x, transpose_b=True)
         x = a * x + (b * square + c * square @ square) @ x

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-import numpy.typing as npt
 from PIL import Image
 
 from edgetrain import keys
@@ -14,15 +13,15 @@ from edgetrain.detection.centres import detector_of
 from edgetrain.detection.pictures import to_jpeg
 from edgetrain.errors import DataInvalid, LayerNotSupported
 from edgetrain.federated import weights
-from edgetrain.prediction.made_up_inputs import self_test_of
-from edgetrain.prediction.self_test import golden_test
+from edgetrain.prediction.made_up_inputs import make_self_test
+from edgetrain.prediction.self_test import make_golden_test
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.silence import quiet
-from training_jobs.fitting import Fitted
+from training_jobs.fitting import FitResult
 from training_jobs.folders import JobFolders
 
 #: Images that are tried for a detector's self-test.
-LOOKED_AT: Final = 50
-Array = npt.NDArray[Any]
+MAX_GOLDEN_CANDIDATES: Final = 50
 KERAS_FILE: Final = "model.keras"
 #: The format of TensorFlow Serving and many other programs.
 SAVED_MODEL: Final = "saved_model"
@@ -31,7 +30,7 @@ FROZEN_GRAPH: Final = "frozen_inference_graph.pb"
 
 
 def save(
-    folders: JobFolders, fitted: Fitted, hyperparameters: dict[str, Any], examples: Array, log: Callable[[str], None]
+    folders: JobFolders, fitted: FitResult, hyperparameters: dict[str, Any], examples: Array, log: Callable[[str], None]
 ) -> TrainedModel:
     """Write the model's files, and then the manifest that lists them.
 
@@ -44,9 +43,9 @@ def save(
         folder, spec = folders.model, fitted.spec
         folder.mkdir(parents=True, exist_ok=True)
         (folder / keys.WEIGHTS_FILE).write_bytes(weights.encode(variables.program_weights(fitted.model)))
-        (folder / keys.SPEC_FILE).write_bytes(_json(spec))
-        write_forms(folder, fitted, log)
-    golden = _golden(folder, examples) if spec.kind == "detection" else None
+        (folder / keys.SPEC_FILE).write_bytes(_encode_json(spec))
+        write_model_formats(folder, fitted, log)
+    golden = _choose_golden_test(folder, examples) if spec.kind == "detection" else None
     files = sorted(path for path in folder.rglob("*") if path.is_file() and path.name != keys.MANIFEST_FILE)
     trained = TrainedModel(
         task=spec.task,
@@ -66,11 +65,11 @@ def save(
         doubt_score=fitted.doubt_score,
         quality=fitted.quality,
     )
-    (folder / keys.MANIFEST_FILE).write_bytes(_json(trained))
+    (folder / keys.MANIFEST_FILE).write_bytes(_encode_json(trained))
     return trained
 
 
-def write_forms(folder: Path, fitted: Fitted, log: Callable[[str], None]) -> None:
+def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], None]) -> None:
     """Write the model as `model.tflite` with its self-test, a training program, a frozen graph, a Keras file and a SavedModel."""
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.freezing import freeze
@@ -81,10 +80,10 @@ def write_forms(folder: Path, fitted: Fitted, log: Callable[[str], None]) -> Non
     model, spec = fitted.model, fitted.spec
     frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
     bodies = {keys.MODEL_FILE: frozen.program, FROZEN_GRAPH: frozen.graph, **fitted.licences}
-    if (test := self_test_of(frozen.program, spec)) is not None:
+    if (test := make_self_test(frozen.program, spec)) is not None:
         bodies[keys.SELF_TEST_FILE] = test
     if spec.kind == "detection":
-        bodies[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1], fitted.min_score))
+        bodies[keys.DETECTOR_FILE] = _encode_json(detector_of(spec, model.output_shape[1], fitted.min_score))
     try:
         halves = halves_of(model)
         learner = model if halves is None else halves.head
@@ -99,17 +98,17 @@ def write_forms(folder: Path, fitted: Fitted, log: Callable[[str], None]) -> Non
     whole.export(folder / SAVED_MODEL, verbose=False)
 
 
-def _golden(folder: Path, pictures: Array) -> GoldenTest | None:
+def _choose_golden_test(folder: Path, images: Array) -> GoldenTest | None:
     """Save the first image with a confident detection as the detector's test image, and return that test; None if there is none."""
-    for picture in pictures[:LOOKED_AT]:
-        (folder / keys.GOLDEN_FILE).write_bytes(to_jpeg(Image.fromarray(picture)))
+    for image in images[:MAX_GOLDEN_CANDIDATES]:
+        (folder / keys.GOLDEN_FILE).write_bytes(to_jpeg(Image.fromarray(image)))
         try:
-            return golden_test(folder, keys.GOLDEN_FILE)
+            return make_golden_test(folder, keys.GOLDEN_FILE)
         except DataInvalid:
             continue
     (folder / keys.GOLDEN_FILE).unlink(missing_ok=True)
     return None
 
 
-def _json(document: Contract) -> bytes:
+def _encode_json(document: Contract) -> bytes:
     return (document.model_dump_json(indent=2) + "\n").encode()

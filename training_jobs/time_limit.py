@@ -15,9 +15,9 @@ from types import FrameType
 from typing import Any, Final
 
 #: Safety factor for the next epoch, relative to the longest one so far.
-SLACK: Final = 1.1
+EPOCH_SAFETY_FACTOR: Final = 1.1
 #: After this fraction of the time SIGTERM means that the time is up. Before, it means a spot interruption or that the job was stopped.
-LAST_PART: Final = 0.9
+TIME_UP_FRACTION: Final = 0.9
 
 
 class TimeIsUp(Exception):
@@ -61,13 +61,13 @@ class TimeLimit:
             signal.signal(signal.SIGTERM, self._previous_handler)
         self._longest_epoch = max(self._longest_epoch, self.used - began)
 
-    def has_room(self) -> bool:
+    def has_time_for_epoch(self) -> bool:
         """Return whether one more epoch would end within the limit, judged by the longest one so far."""
-        return self._seconds is None or self.used + SLACK * self._longest_epoch <= self._seconds
+        return self._seconds is None or self.used + EPOCH_SAFETY_FACTOR * self._longest_epoch <= self._seconds
 
     def _interrupt(self, number: int, _frame: FrameType | None) -> None:
         """Handle SIGTERM: raise `TimeIsUp` near the limit, and otherwise pass the signal to the previous handler."""
-        if self._seconds is not None and self.used >= LAST_PART * self._seconds:
+        if self._seconds is not None and self.used >= TIME_UP_FRACTION * self._seconds:
             raise TimeIsUp
         signal.signal(number, self._previous_handler)
         os.kill(os.getpid(), number)

@@ -19,7 +19,7 @@ from edgetrain.errors import EdgetrainError, TrainingJobInvalid
 from edgetrain.support.gc_tuning import collect_rarely
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.compiler.building import chosen_model
-from training_jobs.channels import Channel, read_base, read_channel, read_task, with_room
+from training_jobs.channels import Channel, pad_objects, read_base_weights, read_channel, read_task
 from training_jobs.fitting import fit
 from training_jobs.folders import FAILURE_CHARACTERS, TEST, TRAIN, VALIDATION, JobFolders
 from training_jobs.hyperparameters import Hyperparameters, read_hyperparameters
@@ -68,7 +68,7 @@ def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedM
         folders.checkpoints,
         _say,
         validation=None if own is None else (own.x, own.y),
-        base=read_base(folders),
+        base=read_base_weights(folders),
         corrected=train.corrected,
         # SageMaker writes the configuration when the instance's time begins, and downloads the data after it.
         began=folders.hyperparameters.stat().st_mtime,
@@ -83,7 +83,7 @@ def _with_defaults(wanted: Hyperparameters, defaults: TrainingDefaults | None, e
     usual = defaults.for_examples(examples)
     wanted = usual.fill(wanted)
     if defaults.examples_seen is not None:
-        least = min(limits.LEAST_EPOCHS, defaults.epochs)
+        least = min(limits.MIN_EPOCHS, defaults.epochs)
         _say(
             f"Epochs: {wanted.epochs}. By default a training sees about {defaults.examples_seen:,} examples, in {least} to "
             f"{defaults.epochs} epochs: {usual.epochs} for these {examples:,}. --epochs sets another number."
@@ -105,7 +105,7 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
     if task.kind != "detection":
         return task if channels[TRAIN].sample_weight is None else task.changed(weighted=True), channels
     most = max(channel.y.shape[1] for channel in channels.values())
-    return task.with_objects(most), {name: with_room(channel, most) for name, channel in channels.items()}
+    return task.with_objects(most), {name: pad_objects(channel, most) for name, channel in channels.items()}
 
 
 def _say(line: str) -> None:

@@ -28,7 +28,7 @@ class DetectionRequest(Contract):
 
     name: str = Field(
         default="",
-        max_length=limits.PICTURE_NAME_CHARACTERS,
+        max_length=limits.IMAGE_NAME_CHARACTERS,
         description="Stored as metadata of the image; not used as a path.",
     )
     file: str = Field(description="The JPEG or PNG file: a data URL, or base64 (plain or URL-safe, padded or not).")

@@ -67,7 +67,7 @@ class Endpoints(Protocol):
         ...
 
 
-class PictureStore(Protocol):
+class ImageStore(Protocol):
     """Stores images for one day."""
 
     def keep(self, key: str, body: bytes, *, content_type: str, name: str) -> None:

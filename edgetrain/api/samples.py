@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 #: A JPEG of 24 x 16 pixels in base64: a red disc in front of the sky.
-PICTURE: Final = (
+IMAGE: Final = (
     "/9j/4AAQSkZJRgABAQAAAQABAAD/2wBDABALDA4MChAODQ4SERATGCgaGBYWGDEjJR0oOjM9PDkzODdASFxOQERXRTc4UG1RV19i"
     "Z2hnPk1xeXBkeFxlZ2P/2wBDARESEhgVGC8aGi9jQjhCY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2NjY2Nj"
     "Y2NjY2NjY2P/wAARCAAQABgDASIAAhEBAxEB/8QAFgABAQEAAAAAAAAAAAAAAAAABAAB/8QAIBAAAwABAgcAAAAAAAAAAAAAAAEC"
@@ -14,7 +14,7 @@ PICTURE: Final = (
 PREDICTION: Final[list[dict[str, Any]]] = [{"prediction": [[0, 0.83, 0.104, 0.062, 0.498, 0.985]]}]
 #: A correction of it, and the id under which every deployment stores it.
 CORRECTION: Final[dict[str, Any]] = {
-    "file": f"data:image/jpeg;base64,{PICTURE}",
+    "file": f"data:image/jpeg;base64,{IMAGE}",
     "task": "objects",
     "version": "1",
     "objects": [[0, 0.104, 0.062, 0.498, 0.985]],
@@ -22,7 +22,7 @@ CORRECTION: Final[dict[str, Any]] = {
 CORRECTION_ID: Final = "a421ddd5-09d1-5ce9-a121-bbf5b3725bed"
 #: Instances of three kinds of tasks, and their answers. Every deployment answers the first one, with task `objects`.
 INSTANCES: Final[dict[str, Any]] = {
-    "picture": {"data": PICTURE},
+    "picture": {"data": IMAGE},
     "row": {"Heat": 81.5, "Line": "B", "Age": None},
     "array": [[0.1, 9.8, 0.3], [0.2, 9.7, 0.1]],
 }

@@ -9,7 +9,7 @@ from aws_cdk import aws_dynamodb as dynamodb
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_s3 as s3
 
-from edgetrain.cdk.encryption_key import uses_of
+from edgetrain.cdk.encryption_key import build_key_statements
 from edgetrain.cdk.nag import acknowledge, acknowledge_resources
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access, Objects, Rows
@@ -30,23 +30,25 @@ WITHOUT_RESOURCE: Final[dict[str, str]] = {
     "logs:DescribeLogGroups": "as CreateLogDelivery: it checks that the group exists",
     "lambda:GetAccountSettings": "a plan compares a run with the account's quota of concurrent executions",
 }
-NO_RESOURCE: Final = "the actions of edgetrain/cdk/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"
-KEY_PATTERNS: Final = (
+NO_RESOURCE_REASON: Final = (
+    "the actions of edgetrain/cdk/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"
+)
+KEY_PATTERNS_REASON: Final = (
     "keys contain ids that are generated while the application runs; the pattern is the narrowest for this kind of object "
     "(STATES in edgetrain/cdk/rounds.py, ROUTES in edgetrain/api/routes/)"
 )
-UNKNOWN_KEY: Final = (
+UNKNOWN_KEY_REASON: Final = (
     "the key of an imported bucket is not known; conditions limit the grant to S3's requests for this bucket"
 )
 STATE_MACHINE_TRACES_AND_LOGS: Final = tuple(
     action for action in WITHOUT_RESOURCE if action.startswith(("xray:", "logs:"))
 )
 #: The ARN pattern of all training jobs, in the notation of cdk-nag's findings.
-JOBS: Final = "arn:<AWS::Partition>:sagemaker:<AWS::Region>:<AWS::AccountId>:training-job/*"
+TRAINING_JOBS_NAG_ARN: Final = "arn:<AWS::Partition>:sagemaker:<AWS::Region>:<AWS::AccountId>:training-job/*"
 FUNCTION_TRACES: Final = ("xray:PutTraceSegments", "xray:PutTelemetryRecords")
 
 
-def bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[iam.PolicyStatement]:
+def build_bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[iam.PolicyStatement]:
     """Yield the IAM statements that grant `objects` on `bucket`, including those for the bucket's KMS key."""
     for actions, patterns in (
         (("s3:GetObject",), objects.reads),
@@ -71,7 +73,7 @@ def bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[iam.Poli
                 conditions={"StringLike": {"s3:prefix": sorted(prefixes)}},
             )
     # A multipart upload is decrypted when its parts are combined.
-    yield from uses_of(
+    yield from build_key_statements(
         bucket, reads=bool(objects.reads or objects.reads_versions or objects.writes_parts), writes=bool(objects.writes)
     )
 
@@ -80,13 +82,15 @@ def acknowledge_objects(objects: Objects, role: iam.Role | iam.Policy, bucket: s
     """Give cdk-nag the reason for the wildcards that granting `objects` on `bucket` adds to a role or a policy."""
     if patterns := objects.patterns():
         acknowledge_resources(
-            role, (f"{_arn_in(Stack.of(role), bucket)}/{pattern}" for pattern in patterns), KEY_PATTERNS
+            role,
+            (f"{_format_bucket_arn_for_nag(Stack.of(role), bucket)}/{pattern}" for pattern in patterns),
+            KEY_PATTERNS_REASON,
         )
         if (key := bucket.encryption_key) is not None and key.key_arn.endswith("*"):
-            acknowledge_resources(role, [_spelled(Stack.of(role).resolve(key.key_arn))], UNKNOWN_KEY)
+            acknowledge_resources(role, [_format_arn_for_nag(Stack.of(role).resolve(key.key_arn))], UNKNOWN_KEY_REASON)
 
 
-def _state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStatement:
+def _build_state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStatement:
     """Return the grant on `table`. Requests without a partition, such as scans, have no `dynamodb:LeadingKeys` and are refused."""
     return iam.PolicyStatement(
         actions=[f"dynamodb:{action}" for action in rows.actions],
@@ -98,13 +102,13 @@ def _state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStat
     )
 
 
-def statements_of(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
+def build_statements(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
     """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints, jobs and executions."""
     statements = [
-        *bucket_statements(access.data, storage.data),
-        *bucket_statements(access.runs, storage.runs),
-        *bucket_statements(access.models, storage.models),
-        *(_state_table_statement(rows, storage.state_table) for rows in access.state_table),
+        *build_bucket_statements(access.data, storage.data),
+        *build_bucket_statements(access.runs, storage.runs),
+        *build_bucket_statements(access.models, storage.models),
+        *(_build_state_table_statement(rows, storage.state_table) for rows in access.state_table),
     ]
     if access.endpoints:
         statements.append(iam.PolicyStatement(actions=["sagemaker:InvokeEndpoint"], resources=[*access.endpoints]))
@@ -116,7 +120,10 @@ def statements_of(access: Access, storage: Storage) -> list[iam.PolicyStatement]
         )
     if access.describes_jobs:
         statements.append(
-            iam.PolicyStatement(actions=["sagemaker:DescribeTrainingJob"], resources=[_all_of(storage, "training-job")])
+            iam.PolicyStatement(
+                actions=["sagemaker:DescribeTrainingJob"],
+                resources=[_format_sagemaker_arn_pattern(storage, "training-job")],
+            )
         )
     statements += [
         iam.PolicyStatement(actions=[f"states:{action}"], resources=[arn]) for action, arn in access.executions
@@ -127,41 +134,41 @@ def statements_of(access: Access, storage: Storage) -> list[iam.PolicyStatement]
 def acknowledge_access(access: Access, role: iam.Role | iam.Policy, storage: Storage) -> None:
     """Give cdk-nag the reason for the wildcards that granting `access` adds to a role or a policy."""
     if access.describes_jobs:
-        acknowledge_resources(role, [JOBS], "a job's name is generated when a training starts")
+        acknowledge_resources(role, [TRAINING_JOBS_NAG_ARN], "a job's name is generated when a training starts")
     for bucket, objects in ((storage.data, access.data), (storage.runs, access.runs), (storage.models, access.models)):
         acknowledge_objects(objects, role, bucket)
     for _, arn in access.executions:
-        spelled = _spelled(Stack.of(role).resolve(arn))
+        spelled = _format_arn_for_nag(Stack.of(role).resolve(arn))
         if "*" in spelled:
             acknowledge(
                 role, {f"AwsSolutions-IAM5[Resource::{spelled}]": "an execution's name is generated when it starts"}
             )
 
 
-def _all_of(storage: Storage, resource: str) -> str:
+def _format_sagemaker_arn_pattern(storage: Storage, resource: str) -> str:
     """Return an ARN pattern for all of SageMaker's resources of one kind."""
     return Stack.of(storage.models).format_arn(
         service="sagemaker", resource=resource, resource_name="*", arn_format=ArnFormat.SLASH_RESOURCE_NAME
     )
 
 
-def without_resource(*actions: str) -> iam.PolicyStatement:
+def allow_without_resource(*actions: str) -> iam.PolicyStatement:
     """Return a statement that allows actions on `*`. An action that is not listed in `WITHOUT_RESOURCE` raises KeyError."""
     for action in actions:
         WITHOUT_RESOURCE[action]
     return iam.PolicyStatement(actions=list(actions), resources=["*"])
 
 
-def _arn_in(reader: Stack, bucket: s3.IBucket) -> str:
+def _format_bucket_arn_for_nag(reader: Stack, bucket: s3.IBucket) -> str:
     """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`: the export's name if another stack owns the bucket."""
     stack = Stack.of(bucket)
     if stack is reader or not Resource.is_owned_resource(bucket):
-        return _spelled(reader.resolve(bucket.bucket_arn))
+        return _format_arn_for_nag(reader.resolve(bucket.bucket_arn))
     imported: dict[str, str] = stack.resolve(stack.export_value(bucket.bucket_arn))
     return imported["Fn::ImportValue"]
 
 
-def _spelled(arn: Any) -> str:
+def _format_arn_for_nag(arn: Any) -> str:
     """Return a resolved ARN in the notation of cdk-nag's findings, in which a reference is `<Name>` or `<Name.Attribute>`."""
     match arn:
         case str():
@@ -171,6 +178,6 @@ def _spelled(arn: Any) -> str:
         case {"Fn::GetAtt": [name, attribute]}:
             return f"<{name}.{attribute}>"
         case {"Fn::Join": ["", parts]}:
-            return "".join(map(_spelled, parts))
+            return "".join(map(_format_arn_for_nag, parts))
         case _:
             return json.dumps(arn, separators=(",", ":"))

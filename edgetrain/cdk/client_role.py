@@ -9,7 +9,7 @@ from typing import Final
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.cdk.access import acknowledge_access, statements_of
+from edgetrain.cdk.access import acknowledge_access, build_statements
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access
@@ -18,7 +18,7 @@ from edgetrain.support.grants import Access
 CLIENT: Final = "${aws:PrincipalTag/client}"
 RUN: Final = "${aws:PrincipalTag/run}"
 #: The environment variable that gives the function the role's ARN.
-VARIABLE: Final = "CLIENT_ROLE_ARN"
+ROLE_VARIABLE: Final = "CLIENT_ROLE_ARN"
 
 
 class ClientRole(Construct):
@@ -40,7 +40,7 @@ class ClientRole(Construct):
                     "ForAllValues:StringEquals": {"aws:TagKeys": ["client", "run"]},
                 }
             ),
-            inline_policies={"Grants": iam.PolicyDocument(statements=statements_of(access, storage))},
+            inline_policies={"Grants": iam.PolicyDocument(statements=build_statements(access, storage))},
         )
         acknowledge_access(access, self.role, storage)
         # A separate policy, because the function's role and this one refer to each other.
@@ -52,5 +52,5 @@ class ClientRole(Construct):
                 iam.PolicyStatement(actions=["sts:AssumeRole", "sts:TagSession"], resources=[self.role.role_arn])
             ],
         )
-        function.function.add_environment(VARIABLE, self.role.role_arn)
+        function.function.add_environment(ROLE_VARIABLE, self.role.role_arn)
         function.function.node.add_dependency(policy)

@@ -19,7 +19,7 @@ IMAGE_URI: Final = re.compile(
     r"(?P<repository>[a-z0-9]+(?:[._/-][a-z0-9]+)*)(?::[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}|@sha256:[0-9a-f]{64})"
 )
 #: SageMaker's endpoints refuse manifests with OCI's media types, which are BuildKit's default.
-OUTPUT: Final = "type=image,oci-mediatypes=false"
+BUILD_OUTPUT: Final = "type=image,oci-mediatypes=false"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,7 +30,7 @@ class ContainerImage:
     repository_arn: str
 
     @classmethod
-    def built(
+    def build(
         cls, scope: Construct, directory: Path, target: str, arguments: Mapping[str, str] = MappingProxyType({})
     ) -> Self:
         """Declare an image that `cdk deploy` builds from the Dockerfile's stage `target`. The synthesis does not need Docker.
@@ -45,12 +45,12 @@ class ContainerImage:
             target=target,
             build_args=dict(arguments) or None,
             platform=ecr_assets.Platform.LINUX_AMD64,
-            outputs=[OUTPUT],
+            outputs=[BUILD_OUTPUT],
         )
         return cls(uri=asset.image_uri, repository_arn=asset.repository.repository_arn)
 
     @classmethod
-    def ready(cls, scope: Construct, uri: str) -> Self:
+    def from_uri(cls, scope: Construct, uri: str) -> Self:
         """Use an existing image. `uri` matches `IMAGE_URI`."""
         parts = IMAGE_URI.fullmatch(uri)
         assert parts is not None, "the settings are checked before"  # noqa: S101

@@ -11,19 +11,23 @@ from aws_cdk import aws_kms as kms
 from aws_cdk import aws_logs as logs
 from constructs import Construct
 
-from edgetrain.cdk.least_privilege_function import LOGS_FOR
-from edgetrain.cdk.physical_names import life_of_stack
+from edgetrain.cdk.least_privilege_function import LOG_RETENTION
+from edgetrain.cdk.physical_names import get_short_stack_id
 
-SHARED: Final = "/aws/vendedlogs"
+VENDED_LOGS_PREFIX: Final = "/aws/vendedlogs"
 
 
-def delivered_logs(scope: Construct, construct_id: str, *, service: str, key: kms.IKey | None) -> logs.LogGroup:
+def create_vended_log_group(
+    scope: Construct, construct_id: str, *, service: str, key: kms.IKey | None
+) -> logs.LogGroup:
     """Create a log group below `/aws/vendedlogs/<service>/`. It is encrypted with `key`, or with AWS's key if that is None."""
     return logs.LogGroup(
         scope,
         construct_id,
-        log_group_name=Fn.join("/", [SHARED, service, Fn.join("-", [Aws.STACK_NAME, life_of_stack()])]),
-        retention=LOGS_FOR,
+        log_group_name=Fn.join(
+            "/", [VENDED_LOGS_PREFIX, service, Fn.join("-", [Aws.STACK_NAME, get_short_stack_id()])]
+        ),
+        retention=LOG_RETENTION,
         removal_policy=RemovalPolicy.DESTROY,
         encryption_key=key,
     )

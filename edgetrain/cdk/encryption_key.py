@@ -9,7 +9,7 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct
 
 #: The KMS permissions of a service that encrypts on behalf of its callers.
-ENCRYPTS: Final = ("kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*", "kms:GenerateDataKey*", "kms:DescribeKey")
+ENCRYPTION_ACTIONS: Final = ("kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*", "kms:GenerateDataKey*", "kms:DescribeKey")
 
 
 class EncryptionKey(Construct):
@@ -28,16 +28,16 @@ class EncryptionKey(Construct):
             enable_key_rotation=True,
             removal_policy=RemovalPolicy.RETAIN,
         )
-        admit_services(self.key, Stack.of(self))
+        grant_key_to_services(self.key, Stack.of(self))
 
 
-def admit_services(key: kms.IKey, stack: Stack) -> bool:
+def grant_key_to_services(key: kms.IKey, stack: Stack) -> bool:
     """Let CloudWatch Logs and DynamoDB use a key for a stack. Return False for an imported key, whose policy cannot be changed."""
     statements = (
         iam.PolicyStatement(
             sid="LogGroups",
             principals=[iam.ServicePrincipal(f"logs.{stack.region}.amazonaws.com")],
-            actions=list(ENCRYPTS),
+            actions=list(ENCRYPTION_ACTIONS),
             resources=["*"],
             conditions={
                 "ArnLike": {"kms:EncryptionContext:aws:logs:arn": stack.format_arn(service="logs", resource="*")}
@@ -46,7 +46,7 @@ def admit_services(key: kms.IKey, stack: Stack) -> bool:
         iam.PolicyStatement(
             sid="ThroughDynamoDB",
             principals=[iam.AnyPrincipal()],
-            actions=[*ENCRYPTS, "kms:CreateGrant"],
+            actions=[*ENCRYPTION_ACTIONS, "kms:CreateGrant"],
             resources=["*"],
             conditions={
                 "StringEquals": {
@@ -59,7 +59,7 @@ def admit_services(key: kms.IKey, stack: Stack) -> bool:
     return all(key.add_to_resource_policy(statement).statement_added for statement in statements)
 
 
-def with_its_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
+def ensure_grantable_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
     """Return `bucket`, or a reference to it with a key ARN that `build_key_statements` can grant.
 
     The CDK may not know an imported bucket's key, or only its alias, which IAM does not accept as a resource. The reference then has a
@@ -79,7 +79,7 @@ def with_its_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
     )
 
 
-def uses_of(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:
+def build_key_statements(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:
     """Return the grants on the key that are needed to read and write objects of `bucket`, or none if the bucket has no key.
 
     They are limited to requests through S3 for this bucket, whose ARN is the encryption context with a bucket key. If the request names the
@@ -102,6 +102,6 @@ def uses_of(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.Policy
     ]
 
 
-def encrypts_output(key: kms.IKey) -> iam.PolicyStatement:
+def allow_output_encryption(key: kms.IKey) -> iam.PolicyStatement:
     """Allow the additional actions that SageMaker requires of a job's role if the job's output is encrypted with `key`."""
     return iam.PolicyStatement(actions=["kms:Encrypt"], resources=[key.key_arn])

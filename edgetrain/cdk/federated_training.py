@@ -13,12 +13,12 @@ from constructs import Construct
 
 from edgetrain import limits
 from edgetrain.cdk.container_image import IMAGE_URI, ContainerImage
-from edgetrain.cdk.encryption_key import admit_services, with_its_key
+from edgetrain.cdk.encryption_key import ensure_grantable_key, grant_key_to_services
 from edgetrain.cdk.network import Network
 from edgetrain.cdk.rounds import ONE_VCPU_MB, Rounds
 from edgetrain.cdk.served_endpoint import DEFAULT_MEMORY_MB, TARGET, Capacity, ServedEndpoint
 from edgetrain.cdk.storage import Stores
-from edgetrain.cdk.targets import target_of
+from edgetrain.cdk.targets import resolve_target
 from edgetrain.deployment.naming import NEXT_STEP, OUTPUT_PREFIX, SHARED_ENDPOINT
 from edgetrain.deployment.packaging.contexts import serving_context
 from edgetrain.deployment.packaging.layers import build_layers
@@ -82,20 +82,20 @@ class FederatedTraining(Construct):
         Raises:
             UsageError: An argument is invalid, or the stack has this construct already.
         """
-        _check(scope, vpc, vpc_subnets)
+        _check_scope_and_vpc(scope, vpc, vpc_subnets)
         _check_memory("client_memory_size", client_memory_size)
         _check_memory("server_memory_size", server_memory_size)
-        _check_days(keep_updates_days)
+        _check_keep_updates_days(keep_updates_days)
         super().__init__(scope, construct_id)
-        stack, target, application = Stack.of(self), target_of(self, architecture), application_dir()
-        if encryption_key is not None and not admit_services(encryption_key, stack):
+        stack, target, application = Stack.of(self), resolve_target(self, architecture), application_dir()
+        if encryption_key is not None and not grant_key_to_services(encryption_key, stack):
             Annotations.of(self).add_warning_v2(
                 "edgetrain:importedKey",
                 "encryption_key is imported: its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
             )
-        data = None if data_bucket is None else with_its_key(self, data_bucket)
+        data = None if data_bucket is None else ensure_grantable_key(self, data_bucket)
         storage = Stores(self, "Storage", key=encryption_key, data=data).storage
-        network = None if vpc is None else self._network(vpc, vpc_subnets)
+        network = None if vpc is None else self._create_network(vpc, vpc_subnets)
         # The id `Default` does not become part of logical ids.
         rounds = Rounds(
             self,
@@ -144,9 +144,9 @@ class FederatedTraining(Construct):
             raise UsageError(f"{self.node.path} has an endpoint already: expected one call of add_serving")
         _check_serving(memory_size, max_concurrency, image_uri)
         image = (
-            ContainerImage.built(self, serving_context(application_dir()), TARGET)
+            ContainerImage.build(self, serving_context(application_dir()), TARGET)
             if image_uri is None
-            else ContainerImage.ready(self, image_uri)
+            else ContainerImage.from_uri(self, image_uri)
         )
         capacity = Capacity(memory_mb=memory_size, max_concurrency=max_concurrency)
         endpoint = ServedEndpoint(
@@ -168,13 +168,13 @@ class FederatedTraining(Construct):
             grantee=grantee, actions=["sagemaker:InvokeEndpoint"], resource_arns=[self._endpoint_arn]
         )
 
-    def _network(self, vpc: "ec2.IVpc", subnets: "ec2.SubnetSelection | None") -> Network:
+    def _create_network(self, vpc: "ec2.IVpc", subnets: "ec2.SubnetSelection | None") -> Network:
         from aws_cdk import aws_ec2 as ec2
 
         return Network(vpc, subnets, ec2.SecurityGroup(self, "Functions", vpc=vpc, description="Edgetrain: functions"))
 
 
-def _check(scope: Construct, vpc: object, subnets: object) -> None:
+def _check_scope_and_vpc(scope: Construct, vpc: object, subnets: object) -> None:
     """Raise `UsageError` if the stack already has a `FederatedTraining`, or if subnets are given without a VPC."""
     stack = Stack.of(scope)
     for other in stack.node.find_all():
@@ -188,7 +188,7 @@ def _check(scope: Construct, vpc: object, subnets: object) -> None:
 
 
 def _check_memory(name: str, size: object) -> None:
-    least, most = limits.LEAST_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB
+    least, most = limits.MIN_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB
     if not isinstance(size, int) or not least <= size <= most:
         raise UsageError(f"{name} is {size!r}: expected {least} to {most} megabytes, such as {name}=3008")
 
@@ -206,7 +206,7 @@ def _check_serving(memory: object, concurrency: object, image_uri: object) -> No
         raise UsageError(f"image_uri is {image_uri!r}: expected ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG")
 
 
-def _check_days(days: object) -> None:
+def _check_keep_updates_days(days: object) -> None:
     if days is not None and not (type(days) is int and 1 <= days <= limits.MAX_KEEP_UPDATES_DAYS):
         raise UsageError(
             f"keep_updates_days is {days!r}: expected a whole number from 1 to {limits.MAX_KEEP_UPDATES_DAYS}"

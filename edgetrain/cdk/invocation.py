@@ -9,20 +9,20 @@ from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.retries import TRANSIENT, Tries
+from edgetrain.cdk.retries import TRANSIENT_RETRIERS, Retrier
 
 #: Time that a task waits after its function's own time-out, so that Lambda's error comes first.
-SLACK: Final = Duration.seconds(15)
+TIMEOUT_MARGIN: Final = Duration.seconds(15)
 
 
-def invoke(
+def create_invoke_state(
     scope: Construct,
     state: str,
     function: LeastPrivilegeFunction,
     request: Mapping[str, str],
     *,
     timeout: sfn.Timeout | None = None,
-    retriers: tuple[Tries, ...] = TRANSIENT,
+    retriers: tuple[Retrier, ...] = TRANSIENT_RETRIERS,
     keeps_reply: bool = True,
     constants: Mapping[str, Any] | None = None,
 ) -> tasks.LambdaInvoke:
@@ -42,17 +42,17 @@ def invoke(
         scope,
         state,
         lambda_function=function.function,
-        payload=sfn.TaskInput.from_object({**payload(request), **(constants or {})}),
+        payload=sfn.TaskInput.from_object({**build_payload(request), **(constants or {})}),
         output_path="$.Payload" if keeps_reply else None,
         result_path=None if keeps_reply else sfn.JsonPath.DISCARD,
         retry_on_service_exceptions=False,
-        task_timeout=timeout or sfn.Timeout.duration(function.timeout.plus(SLACK)),
+        task_timeout=timeout or sfn.Timeout.duration(function.timeout.plus(TIMEOUT_MARGIN)),
     )
     for retrier in retriers:
         task.add_retry(**retrier.retry_props())
     return task
 
 
-def payload(request: Mapping[str, str]) -> dict[str, Any]:
+def build_payload(request: Mapping[str, str]) -> dict[str, Any]:
     """Convert a mapping of field -> JSONPath into a task's payload, whose values Step Functions looks up at run time."""
     return {field: sfn.JsonPath.object_at(path) for field, path in request.items()}

@@ -15,7 +15,7 @@ from edgetrain.errors import UsageError
 from edgetrain.support.layer_names import Extra
 
 #: Layers that only some functions need -> their description.
-EXTRAS: Final[dict[Extra, str]] = {
+EXTRA_DESCRIPTIONS: Final[dict[Extra, str]] = {
     "runtime": "LiteRT and pycocotools: run training programs, and evaluate the models",
     "pictures": "Pillow: reads and scales pictures",
     "signatures": "cryptography: devices' keys and tokens",
@@ -23,7 +23,7 @@ EXTRAS: Final[dict[Extra, str]] = {
     "site": "Pillow, dateutil, calamine, ijson and PyYAML: read a site's data",
 }
 #: Extra layers that a function never has without these others. Lambda takes five layers.
-NEEDED_WITH: Final[dict[Extra, tuple[Extra, ...]]] = {"site": ("runtime", "signatures")}
+EXTRA_DEPENDENCIES: Final[dict[Extra, tuple[Extra, ...]]] = {"site": ("runtime", "signatures")}
 
 
 class Layers(Construct):
@@ -38,34 +38,38 @@ class Layers(Construct):
         super().__init__(scope, construct_id)
         self._target, self._archives = target, archives
         self._extras: dict[Extra, lambda_.LayerVersion] = {}
-        dependencies = self._layer("Dependencies", archives.dependencies, "NumPy, pydantic, safetensors, Powertools")
-        extra_layers = self._between(extra)
-        code = self._layer("Code", archives.code, "the part of edgetrain that runs in Lambda")
+        dependencies = self._create_layer(
+            "Dependencies", archives.dependencies, "NumPy, pydantic, safetensors, Powertools"
+        )
+        extra_layers = self._resolve_extras(extra)
+        code = self._create_layer("Code", archives.code, "the part of edgetrain that runs in Lambda")
         self.plain: tuple[lambda_.ILayerVersion, ...] = (dependencies, code)
         self.with_extra: tuple[lambda_.ILayerVersion, ...] = (dependencies, *extra_layers, code)
 
-    def with_another(self, *extras: Extra) -> tuple[lambda_.ILayerVersion, ...]:
+    def select_layers(self, *extras: Extra) -> tuple[lambda_.ILayerVersion, ...]:
         """Return all layers of a function that needs these extras: dependencies, extras and code. Each is created on first use."""
         dependencies, code = self.plain
-        return dependencies, *(self._between(*extras) if extras else ()), code
+        return dependencies, *(self._resolve_extras(*extras) if extras else ()), code
 
-    def another(self, extra: Extra) -> lambda_.LayerVersion:
+    def get_extra_layer(self, extra: Extra) -> lambda_.LayerVersion:
         """Return only the layer of `extra`, to add to a function that already has its other layers."""
-        return self._between(extra)[-1]
+        return self._resolve_extras(extra)[-1]
 
-    def _between(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
+    def _resolve_extras(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
         """Return the layers of the `wanted` extras and of those that they need, after checking that a function has room for them."""
-        extras = [one for extra in wanted for one in (*NEEDED_WITH.get(extra, ()), extra)]
+        extras = [one for extra in wanted for one in (*EXTRA_DEPENDENCIES.get(extra, ()), extra)]
         archives = self._archives
         check_size([archives.dependencies, *(getattr(archives, name) for name in extras), archives.code])
-        return [*map(self._extra, extras)]
+        return [*map(self._get_or_create_extra, extras)]
 
-    def _extra(self, extra: Extra) -> lambda_.LayerVersion:
+    def _get_or_create_extra(self, extra: Extra) -> lambda_.LayerVersion:
         if extra not in self._extras:
-            self._extras[extra] = self._layer(extra.title(), getattr(self._archives, extra), EXTRAS[extra])
+            self._extras[extra] = self._create_layer(
+                extra.title(), getattr(self._archives, extra), EXTRA_DESCRIPTIONS[extra]
+            )
         return self._extras[extra]
 
-    def _layer(self, construct_id: str, archive: Path, description: str) -> lambda_.LayerVersion:
+    def _create_layer(self, construct_id: str, archive: Path, description: str) -> lambda_.LayerVersion:
         return lambda_.LayerVersion(
             self,
             construct_id,

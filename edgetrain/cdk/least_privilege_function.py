@@ -11,9 +11,15 @@ from aws_cdk import aws_logs as logs
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.cdk.access import FUNCTION_TRACES, NO_RESOURCE, acknowledge_access, statements_of, without_resource
+from edgetrain.cdk.access import (
+    FUNCTION_TRACES,
+    NO_RESOURCE_REASON,
+    acknowledge_access,
+    allow_without_resource,
+    build_statements,
+)
 from edgetrain.cdk.nag import acknowledge, acknowledge_resources
-from edgetrain.cdk.network import NETWORK_INTERFACES, Network
+from edgetrain.cdk.network import FUNCTION_VPC_ACTIONS, Network
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.packaging.archive import zip_folder
 from edgetrain.deployment.targets import Target
@@ -21,7 +27,7 @@ from edgetrain.errors import UsageError
 from edgetrain.support.grants import Access
 
 HANDLER: Final = "handler.handler"
-LOGS_FOR: Final = logs.RetentionDays.ONE_MONTH
+LOG_RETENTION: Final = logs.RetentionDays.ONE_MONTH
 
 RUNTIME_REASON: Final = (
     "python3.13 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
@@ -29,7 +35,7 @@ RUNTIME_REASON: Final = (
 )
 
 
-def folder_of(name: str) -> str:
+def to_folder_name(name: str) -> str:
     """Convert the name of a state or a route into that of its folder in `lambdas/`: `TrainClient` -> `train_client`."""
     return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name).removeprefix("_")
 
@@ -81,7 +87,7 @@ class LeastPrivilegeFunction(Construct):
             UsageError: the folder of its handler is missing.
         """
         super().__init__(scope, construct_id)
-        folder = lambdas / folder_of(name)
+        folder = lambdas / to_folder_name(name)
         if not (folder / "handler.py").is_file():
             raise UsageError(f"{kind} {name} has no handler: expected lambdas/{folder.name}/handler.py")
         self.name = name
@@ -89,12 +95,12 @@ class LeastPrivilegeFunction(Construct):
         log_group = logs.LogGroup(
             self,
             "Logs",
-            retention=LOGS_FOR,
+            retention=LOG_RETENTION,
             removal_policy=RemovalPolicy.DESTROY,
             encryption_key=None if storage is None else storage.key,
         )
-        self.role = self._role(
-            log_group, [*(statements_of(access, storage) if access and storage else ()), *grants], network
+        self.role = self._create_role(
+            log_group, [*(build_statements(access, storage) if access and storage else ()), *grants], network
         )
         if access and storage:
             acknowledge_access(access, self.role, storage)
@@ -104,7 +110,7 @@ class LeastPrivilegeFunction(Construct):
             "Function",
             description=f"Edgetrain: {kind} {name}",
             runtime=lambda_.Runtime(target.runtime, lambda_.RuntimeFamily.PYTHON),
-            architecture=architecture_of(target),
+            architecture=to_lambda_architecture(target),
             code=lambda_.Code.from_asset(str(zip_folder(folder, cache))),
             handler=HANDLER,
             layers=list(layers),
@@ -127,10 +133,10 @@ class LeastPrivilegeFunction(Construct):
         )
         acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
 
-    def _role(
+    def _create_role(
         self, log_group: logs.LogGroup, grants: Sequence[iam.PolicyStatement], network: Network | None
     ) -> iam.Role:
-        in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*NETWORK_INTERFACES], resources=["*"])]
+        in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
         role = iam.Role(
             self,
             "Role",
@@ -142,16 +148,16 @@ class LeastPrivilegeFunction(Construct):
                         iam.PolicyStatement(
                             actions=["logs:CreateLogStream", "logs:PutLogEvents"], resources=[log_group.log_group_arn]
                         ),
-                        without_resource(*FUNCTION_TRACES),
+                        allow_without_resource(*FUNCTION_TRACES),
                         *in_vpc,
                     ]
                 )
             },
         )
-        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
         return role
 
 
-def architecture_of(target: Target) -> lambda_.Architecture:
+def to_lambda_architecture(target: Target) -> lambda_.Architecture:
     """Return a target's processor architecture as the CDK's constant."""
     return lambda_.Architecture.ARM_64 if target.architecture == "arm64" else lambda_.Architecture.X86_64

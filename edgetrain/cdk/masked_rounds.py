@@ -6,16 +6,16 @@ from typing import Final
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.cdk.access import acknowledge_access, statements_of
+from edgetrain.cdk.access import acknowledge_access, build_statements
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access, Objects
 
 #: The environment variable that gives the functions the keeper's ARN.
-VARIABLE: Final = "MASK_KEEPER"
+KEEPER_VARIABLE: Final = "MASK_KEEPER"
 #: States that call it: for its public key, for the seeds that it can open, and for the sums of the masks of updates and of metrics.
-ASKING: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
+STATES_CALLING_KEEPER: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
 MASKS: Final = "runs/*/rounds/*/masks.bin"
 
 
@@ -33,7 +33,7 @@ class MaskedRounds(Construct):
         storage: Storage,
     ) -> None:
         super().__init__(scope, construct_id)
-        callers = [functions[state] for state in ASKING]
+        callers = [functions[state] for state in STATES_CALLING_KEEPER]
         may_invoke = iam.Policy(
             self,
             "MayAsk",
@@ -41,13 +41,13 @@ class MaskedRounds(Construct):
             statements=[iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper])],
         )
         for caller in callers:
-            caller.function.add_environment(VARIABLE, keeper)
+            caller.function.add_environment(KEEPER_VARIABLE, keeper)
             caller.function.node.add_dependency(may_invoke)
         close = functions["CloseRound"]
         masks = Access(runs=Objects(reads=(MASKS,), reads_versions=(MASKS,), writes=(MASKS,), writes_parts=(MASKS,)))
-        policy = iam.Policy(self, "Answers", roles=[close.role], statements=statements_of(masks, storage))
+        policy = iam.Policy(self, "Answers", roles=[close.role], statements=build_statements(masks, storage))
         acknowledge_access(masks, policy, storage)
         close.function.node.add_dependency(policy)
         # Only clients encrypt. Both functions that run programs have the same layers.
         for state in ("TrainClient", "EvaluateModel"):
-            functions[state].function.add_layers(layers.another("signatures"))
+            functions[state].function.add_layers(layers.get_extra_layer("signatures"))

@@ -7,12 +7,12 @@ if TYPE_CHECKING:
     from aws_cdk import aws_ec2 as ec2
 
 #: What Lambda needs to connect a function to a VPC. IAM defines no resources that could narrow it.
-NETWORK_INTERFACES: Final = (
+FUNCTION_VPC_ACTIONS: Final = (
     *("ec2:CreateNetworkInterface", "ec2:DescribeNetworkInterfaces", "ec2:DescribeSubnets"),
     *("ec2:DeleteNetworkInterface", "ec2:AssignPrivateIpAddresses", "ec2:UnassignPrivateIpAddresses"),
 )
 #: What SageMaker needs to connect a training job to a VPC.
-JOB_INTERFACES: Final = (
+JOB_VPC_ACTIONS: Final = (
     *("ec2:CreateNetworkInterface", "ec2:CreateNetworkInterfacePermission"),
     *("ec2:DeleteNetworkInterface", "ec2:DeleteNetworkInterfacePermission", "ec2:DescribeNetworkInterfaces"),
     *("ec2:DescribeDhcpOptions", "ec2:DescribeSecurityGroups", "ec2:DescribeSubnets", "ec2:DescribeVpcs"),

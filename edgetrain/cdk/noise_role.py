@@ -10,13 +10,13 @@ from typing import Final
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.cdk.access import acknowledge_access, statements_of
+from edgetrain.cdk.access import acknowledge_access, build_statements
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import NOISE_ROLE_PATH, NOISE_SEEDS, Storage
 from edgetrain.support.grants import Access, Objects
 
 #: The environment variable that gives the functions the role's ARN.
-VARIABLE: Final = "NOISE_ROLE_ARN"
+ROLE_VARIABLE: Final = "NOISE_ROLE_ARN"
 ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,)))
 
 
@@ -33,7 +33,7 @@ class NoiseRole(Construct):
             path=NOISE_ROLE_PATH,
             description="Edgetrain: reads the secrets of private runs",
             assumed_by=iam.AccountRootPrincipal(),
-            inline_policies={"Grants": iam.PolicyDocument(statements=statements_of(ACCESS, storage))},
+            inline_policies={"Grants": iam.PolicyDocument(statements=build_statements(ACCESS, storage))},
         )
         acknowledge_access(ACCESS, self.role, storage)
         for function in functions:
@@ -43,5 +43,5 @@ class NoiseRole(Construct):
                 roles=[function.role],
                 statements=[iam.PolicyStatement(actions=["sts:AssumeRole"], resources=[self.role.role_arn])],
             )
-            function.function.add_environment(VARIABLE, self.role.role_arn)
+            function.function.add_environment(ROLE_VARIABLE, self.role.role_arn)
             function.function.node.add_dependency(policy)

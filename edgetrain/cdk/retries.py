@@ -11,7 +11,7 @@ from edgetrain.contracts.invocations import NOT_READY
 
 
 @dataclass(frozen=True, kw_only=True)
-class Tries:
+class Retrier:
     """One entry of a state's `Retry` in Step Functions.
 
     `attempts` counts the retries. Delays, in seconds, start at `first_delay` and double up to `longest_delay`. With `jitter`, each
@@ -40,13 +40,13 @@ class Tries:
 
 
 #: Errors that end a whole batch of TrainClient, and would do so again. Errors of single clients never leave the function.
-PERMANENT: Final = (errors.DataInvalid, errors.ObjectNotFound, errors.ProgramInvalid)
+PERMANENT_ERRORS: Final = (errors.DataInvalid, errors.ObjectNotFound, errors.ProgramInvalid)
 
 THROTTLED: Final = "Lambda.TooManyRequestsException"
 
 #: For every function. Throttling is not included, because states handle it differently.
-_OF_FUNCTIONS: Final = (
-    Tries(
+_COMMON_RETRIERS: Final = (
+    Retrier(
         errors=(
             "Lambda.ServiceException",
             "Lambda.AWSLambdaException",
@@ -56,19 +56,19 @@ _OF_FUNCTIONS: Final = (
         reason="Lambda was unavailable; the function did not run, or may run again, because every step is write-once",
         attempts=6,
     ),
-    Tries(
+    Retrier(
         errors=(errors.TransientError.__name__,),
         reason="the step reports that a retry may succeed: throttling, a conflict, a client that failed once",
         attempts=3,
         longest_delay=10,
     ),
-    Tries(
+    Retrier(
         errors=("Lambda.Unknown", "Runtime.ExitError"),
         reason="the function's process ended without an error; a new one continues with its results",
         attempts=2,
         longest_delay=10,
     ),
-    Tries(
+    Retrier(
         errors=(*(f"Lambda.{code}" for code in NOT_READY), errors.FunctionUnavailable.__name__),
         reason="the function, or one that it calls, was idle for weeks, and takes minutes to become active; so this waits for ten",
         attempts=23,
@@ -78,9 +78,9 @@ _OF_FUNCTIONS: Final = (
 )
 
 #: For every task that calls a function.
-TRANSIENT: Final = (
-    *_OF_FUNCTIONS,
-    Tries(
+TRANSIENT_RETRIERS: Final = (
+    *_COMMON_RETRIERS,
+    Retrier(
         errors=(THROTTLED,),
         reason="the account's concurrent executions are in use, perhaps by clients that train for minutes",
         attempts=40,
@@ -88,35 +88,35 @@ TRANSIENT: Final = (
 )
 
 #: For SiteCourier, the function that transfers a site's files. A retry resumes the transfer.
-TRIES_OF_TRANSFERS: Final = (
-    Tries(
+TRANSFER_RETRIERS: Final = (
+    Retrier(
         errors=(errors.TransferUnfinished.__name__,),
         reason="the function's time was over, and the next invocation continues; these fill the longest wait of a round",
         attempts=110,
         longest_delay=2,
     ),
-    Tries(
+    Retrier(
         errors=(errors.TransientError.__name__,),
         reason="the link to the operator is down; this waits for about five minutes",
         attempts=24,
     ),
-    *(retrier for retrier in TRANSIENT if retrier.errors != (errors.TransientError.__name__,)),
+    *(retrier for retrier in TRANSIENT_RETRIERS if retrier.errors != (errors.TransientError.__name__,)),
 )
 
 #: For TrainClient. Step Functions uses the first retrier that names the error.
-TRIES_OF_TRAINING: Final = (
-    *_OF_FUNCTIONS,
-    Tries(
+TRAINING_RETRIERS: Final = (
+    *_COMMON_RETRIERS,
+    Retrier(
         errors=(THROTTLED,),
         reason="a retrier cannot end at the round's deadline, so the batch's own loop takes over after a brief throttling",
         attempts=2,
     ),
-    Tries(
-        errors=tuple(error.__name__ for error in PERMANENT),
+    Retrier(
+        errors=tuple(error.__name__ for error in PERMANENT_ERRORS),
         reason="the same call would fail again; without this row the next one would match",
         attempts=0,
     ),
-    Tries(
+    Retrier(
         errors=("States.TaskFailed",),
         reason="any other error may be the machine's: out of memory, a full disk. It does not match States.Timeout: after the "
         "round's deadline a retry would be late",
@@ -126,8 +126,8 @@ TRIES_OF_TRAINING: Final = (
 )
 
 #: For HandOver. The other execution's own error is not one of Step Functions', and matches none of these.
-TRIES_OF_HANDING_OVER: Final = (
-    Tries(
+HAND_OVER_RETRIERS: Final = (
+    Retrier(
         errors=(
             "StepFunctions.ExecutionLimitExceededException",
             "StepFunctions.AWSStepFunctionsException",
@@ -139,11 +139,11 @@ TRIES_OF_HANDING_OVER: Final = (
 )
 
 #: SageMaker's error if all of the account's instances of a type are in use, or if it may not have any.
-NO_INSTANCE: Final = "SageMaker.ResourceLimitExceededException"
+INSTANCE_QUOTA_ERROR: Final = "SageMaker.ResourceLimitExceededException"
 
 #: For the states that run a job. A job that started and failed is `States.TaskFailed`, which matches none of these.
-TRIES_OF_STARTING_JOBS: Final = (
-    Tries(
+JOB_START_RETRIERS: Final = (
+    Retrier(
         errors=("SageMaker.AmazonSageMakerException", "SageMaker.SdkClientException", "SageMaker.ThrottlingException"),
         reason="SageMaker was unavailable or throttled the start; a second start with the same name is refused",
         attempts=6,
@@ -151,9 +151,9 @@ TRIES_OF_STARTING_JOBS: Final = (
 )
 
 #: For TrainWhenFree, in addition to the retriers for starting a job.
-TRIES_OF_WAITING_FOR_INSTANCES: Final = (
-    Tries(
-        errors=(NO_INSTANCE,),
+INSTANCE_QUOTA_RETRIERS: Final = (
+    Retrier(
+        errors=(INSTANCE_QUOTA_ERROR,),
         reason="all of the account's instances of this type are in use, until other jobs end",
         attempts=6,
         first_delay=60,

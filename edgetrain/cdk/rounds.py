@@ -10,11 +10,11 @@ from edgetrain import keys, limits
 from edgetrain.cdk.client_role import CLIENT, ClientRole
 from edgetrain.cdk.client_role import RUN as RUN_OF_SESSION
 from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.least_privilege_function import to_folder_name
 from edgetrain.cdk.masked_rounds import MaskedRounds
 from edgetrain.cdk.network import Network
 from edgetrain.cdk.noise_role import NoiseRole
-from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.state_functions import StateSpec, create_state_functions
 from edgetrain.cdk.storage import Storage
 from edgetrain.cdk.training_workflow import StateFunctions, TrainingWorkflow
 from edgetrain.cdk.update_expiry import DELETIONS, UpdateExpiry
@@ -239,10 +239,10 @@ STATES: Final[dict[str, StateSpec]] = {
 }
 
 #: States other than TrainClient whose functions have the whole model in memory.
-HOLDS_MODELS: Final = ("StartRun", "EvaluateModel", "PublishModel", "PromoteResult")
+STATES_HOLDING_MODELS: Final = ("StartRun", "EvaluateModel", "PublishModel", "PromoteResult")
 
 #: States whose functions need the secret of a private run (edgetrain/cdk/noise_role.py).
-READS_SEEDS: Final = ("ReservePrivacy", "CloseRound")
+STATES_READING_SEEDS: Final = ("ReservePrivacy", "CloseRound")
 
 #: State -> the name of the role that its function assumes for a client, and the rights of a session for that client.
 CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
@@ -276,12 +276,12 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
 }
 
 
-def _states_with(memory: FunctionMemory) -> dict[str, StateSpec]:
+def _build_state_specs(memory: FunctionMemory) -> dict[str, StateSpec]:
     """Return `STATES` with the given memory sizes.
 
     Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit, and SealRound to record them.
     """
-    sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(HOLDS_MODELS, memory.server_mb)}
+    sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(STATES_HOLDING_MODELS, memory.server_mb)}
     states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
     variables = {"CLIENT_MEMORY_MB": str(memory.client_mb), "SERVER_MEMORY_MB": str(memory.server_mb)}
     return states | {state: replace(states[state], environment=variables) for state in ("StartRun", "SealRound")}
@@ -307,12 +307,20 @@ class Rounds(Construct):
         """Create the resources. `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs."""
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
-        self.functions = state_functions(
-            self, _states_with(memory), target=target, layers=layers, storage=storage, lambdas=lambdas, network=network
+        self.functions = create_state_functions(
+            self,
+            _build_state_specs(memory),
+            target=target,
+            layers=layers,
+            storage=storage,
+            lambdas=lambdas,
+            network=network,
         )
         for state, (name, access) in CLIENT_ROLES.items():
             ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
-        noise = NoiseRole(self, "Noise", functions=[self.functions[state] for state in READS_SEEDS], storage=storage)
+        noise = NoiseRole(
+            self, "Noise", functions=[self.functions[state] for state in STATES_READING_SEEDS], storage=storage
+        )
         if mask_keeper is not None:
             MaskedRounds(self, "Masks", keeper=mask_keeper, functions=self.functions, layers=layers, storage=storage)
         if keep_updates_days is not None:
@@ -326,7 +334,7 @@ class Rounds(Construct):
                 lambdas=lambdas,
                 network=network,
             )
-        functions = StateFunctions(**{folder_of(state): function for state, function in self.functions.items()})
+        functions = StateFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
         workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
         self.state_machine = workflow.state_machine
         self.noise_role = noise.role

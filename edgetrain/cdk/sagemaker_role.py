@@ -7,18 +7,18 @@ from aws_cdk import ArnFormat, Stack
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from edgetrain.cdk.access import acknowledge_access, statements_of
+from edgetrain.cdk.access import acknowledge_access, build_statements
 from edgetrain.cdk.nag import acknowledge_resources
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access
 
 #: The log group of all training jobs, and the namespace of their metrics.
-JOBS_LOG: Final = "/aws/sagemaker/TrainingJobs"
-NO_RESOURCE: Final = (
+JOBS_LOG_GROUP: Final = "/aws/sagemaker/TrainingJobs"
+NO_RESOURCE_REASON: Final = (
     "ecr:GetAuthorizationToken and cloudwatch:PutMetricData: IAM defines no resources for them; the metrics' namespace is fixed "
     "by a condition"
 )
-LOGS_PATTERN: Final = (
+LOGS_PATTERN_REASON: Final = (
     "SageMaker creates the log group or stream when the container starts, and names it after the started resource; "
     "that start already needs the role"
 )
@@ -64,7 +64,7 @@ class SageMakerRole(Construct):
                             resources=[repository_arn],
                         ),
                         *more,
-                        *(statements_of(access, storage) if access and storage else ()),
+                        *(build_statements(access, storage) if access and storage else ()),
                         iam.PolicyStatement(
                             actions=[
                                 *("logs:CreateLogGroup", "logs:CreateLogStream", "logs:DescribeLogStreams"),
@@ -81,10 +81,10 @@ class SageMakerRole(Construct):
                 )
             },
         )
-        acknowledge_resources(self.role, ["*"], NO_RESOURCE)
+        acknowledge_resources(self.role, ["*"], NO_RESOURCE_REASON)
         spelled = (
             f"arn:<AWS::Partition>:logs:<AWS::Region>:<AWS::AccountId>:log-group:{log_groups}"  # as cdk-nag spells it
         )
-        acknowledge_resources(self.role, [spelled], LOGS_PATTERN)
+        acknowledge_resources(self.role, [spelled], LOGS_PATTERN_REASON)
         if access and storage:
             acknowledge_access(access, self.role, storage)

@@ -25,9 +25,9 @@ TARGET: Final = "serve"
 #: Processor time is proportional to the memory. A detection needs some 150 MB.
 DEFAULT_MEMORY_MB: Final = 3072
 #: The loaded versions get a third of the memory. The rest is for the program, for requests, and for versions that are being loaded.
-LOADED_SHARE: Final = 3
+LOADED_MEMORY_DIVISOR: Final = 3
 #: The files of a version that a container may read. Its weights are not among them.
-READ_FILES: Final = (
+READABLE_FILES: Final = (
     *(keys.MANIFEST_FILE, keys.MODEL_FILE, keys.SPEC_FILE, keys.DETECTOR_FILE),
     *(keys.SELF_TEST_FILE, keys.GOLDEN_FILE, keys.ONNX_FILE, keys.ONNX_SPEC_FILE),
 )
@@ -63,9 +63,11 @@ class ServedEndpoint(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
-        role = self._role(task, storage, asset, image.repository_arn)
+        role = self._create_role(task, storage, asset, image.repository_arn)
         variables = (
-            {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_SHARE)} if task is None else {"EDGETRAIN_TASK": task}
+            {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_MEMORY_DIVISOR)}
+            if task is None
+            else {"EDGETRAIN_TASK": task}
         )
         model = sagemaker.CfnModel(
             self,
@@ -78,7 +80,7 @@ class ServedEndpoint(Construct):
             ),
         )
         config = sagemaker.CfnEndpointConfig(
-            self, f"{capacity.kind}Config", production_variants=[_variant(model, capacity)]
+            self, f"{capacity.kind}Config", production_variants=[_build_production_variant(model, capacity)]
         )
         endpoint = sagemaker.CfnEndpoint(
             self, f"{capacity.kind}Endpoint", endpoint_config_name=config.attr_endpoint_config_name
@@ -87,9 +89,11 @@ class ServedEndpoint(Construct):
         self.name = endpoint.attr_endpoint_name
         self.arn = endpoint.ref
 
-    def _role(self, task: str | None, storage: Storage, asset: assets.Asset | None, repository_arn: str) -> iam.Role:
+    def _create_role(
+        self, task: str | None, storage: Storage, asset: assets.Asset | None, repository_arn: str
+    ) -> iam.Role:
         first = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
-        shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READ_FILES))
+        shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
         return SageMakerRole(
             self,
             "Container",
@@ -102,7 +106,9 @@ class ServedEndpoint(Construct):
         ).role
 
 
-def _variant(model: sagemaker.CfnModel, capacity: Capacity) -> sagemaker.CfnEndpointConfig.ProductionVariantProperty:
+def _build_production_variant(
+    model: sagemaker.CfnModel, capacity: Capacity
+) -> sagemaker.CfnEndpointConfig.ProductionVariantProperty:
     """Return the only variant of an endpoint."""
     if capacity.instance_type is not None:
         return sagemaker.CfnEndpointConfig.ProductionVariantProperty(

@@ -36,7 +36,7 @@ class StateSpec:
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
-def state_functions(
+def create_state_functions(
     scope: Construct,
     states: Mapping[str, StateSpec],
     *,
@@ -54,13 +54,13 @@ def state_functions(
         "MODELS_BUCKET": storage.models.bucket_name,
         "LEDGER_TABLE": storage.state_table.table_name,
     }
-    accounting = layers.with_another("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
+    accounting = layers.select_layers("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
 
     def choose_layers(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
         if spec.counts_privacy:
             return accounting
         # Clients augment images, and a live detector gets test images of another size.
-        return layers.with_another("runtime", "pictures") if spec.runs_models else layers.plain
+        return layers.select_layers("runtime", "pictures") if spec.runs_models else layers.plain
 
     return {
         state: LeastPrivilegeFunction(

@@ -14,17 +14,17 @@ from edgetrain import keys
 from edgetrain.cdk.nag import acknowledge
 
 #: The attribute with the expiry time of temporary rows, such as enrolment codes and used tokens.
-EXPIRES: Final = "expires_at"
+TTL_ATTRIBUTE: Final = "expires_at"
 #: Incomplete multipart uploads cost money until they are aborted.
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: RunsBucket's rounds are read during a run, and afterwards only if somebody recomputes them.
 COLD_AFTER: Final = Duration.days(30)
 #: Lifetime of images that were sent for detection. Their senders can refer to them during this time.
-INCOMING_FOR: Final = Duration.days(1)
+INCOMING_LIFETIME: Final = Duration.days(1)
 #: Lifetime of training jobs' output. The resulting models are stored as versions.
-JOBS_FOR: Final = Duration.days(30)
+JOB_OUTPUT_LIFETIME: Final = Duration.days(30)
 #: Non-current versions of write-once objects were replaced by an administrator. The sealed round may refer to them.
-NONCURRENT_FOR: Final = Duration.days(90)
+NONCURRENT_LIFETIME: Final = Duration.days(90)
 
 #: The secrets of private runs, and the path of the only role with access to them (edgetrain/cdk/noise_role.py).
 NOISE_SEEDS: Final = "runs/*/noise/seed"
@@ -32,7 +32,7 @@ NOISE_ROLE_PATH: Final = "/edgetrain-noise/"
 
 #: The web app downloads models by presigned URLs, from an origin that is created after this stack. All origins are allowed: the URL is
 #: the authorisation, it is only given to signed-in users, and CORS adds nothing to it (no cookies; without the URL the answer is 403).
-READ_BY_PAGES: Final[dict[str, Any]] = {
+DOWNLOAD_CORS_RULE: Final[dict[str, Any]] = {
     "allowed_methods": [s3.HttpMethods.GET, s3.HttpMethods.HEAD],
     "allowed_origins": ["*"],
     "allowed_headers": ["*"],
@@ -41,9 +41,12 @@ READ_BY_PAGES: Final[dict[str, Any]] = {
 }
 
 #: Browsers that train upload their updates by presigned URLs as well.
-UPDATED_BY_PAGES: Final = {**READ_BY_PAGES, "allowed_methods": [*READ_BY_PAGES["allowed_methods"], s3.HttpMethods.PUT]}
+UPLOAD_CORS_RULE: Final = {
+    **DOWNLOAD_CORS_RULE,
+    "allowed_methods": [*DOWNLOAD_CORS_RULE["allowed_methods"], s3.HttpMethods.PUT],
+}
 
-NO_ACCESS_LOGS: Final = (
+NO_ACCESS_LOGS_REASON: Final = (
     "the bucket is private, and only this application's roles and administrators write to it. S3 access logs would "
     "need a fourth bucket that grows forever. If you need an audit trail, enable CloudTrail's data events for the "
     "account."
@@ -79,20 +82,20 @@ class Stores(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         self._key = key
-        data = data or private_bucket(
+        data = data or create_private_bucket(
             self,
             "DataBucket",
             key=self._key,
-            rules=(s3.LifecycleRule(id="IncomingPictures", prefix=keys.INCOMING_PREFIX, expiration=INCOMING_FOR),),
+            rules=(s3.LifecycleRule(id="IncomingPictures", prefix=keys.INCOMING_PREFIX, expiration=INCOMING_LIFETIME),),
         )
-        runs = self._runs_bucket()
-        models = private_bucket(
+        runs = self._create_runs_bucket()
+        models = create_private_bucket(
             self,
             "ModelsBucket",
             key=self._key,
-            rules=(s3.LifecycleRule(id="TrainingJobs", prefix=keys.JOBS_PREFIX, expiration=JOBS_FOR),),
+            rules=(s3.LifecycleRule(id="TrainingJobs", prefix=keys.JOBS_PREFIX, expiration=JOB_OUTPUT_LIFETIME),),
         )
-        models.add_cors_rule(**READ_BY_PAGES)
+        models.add_cors_rule(**DOWNLOAD_CORS_RULE)
         state_table = dynamodb.Table(
             self,
             "LedgerTable",
@@ -104,12 +107,12 @@ class Stores(Construct):
             point_in_time_recovery_specification=dynamodb.PointInTimeRecoverySpecification(
                 point_in_time_recovery_enabled=True
             ),
-            time_to_live_attribute=EXPIRES,
+            time_to_live_attribute=TTL_ATTRIBUTE,
             removal_policy=RemovalPolicy.RETAIN,
         )
         self.storage = Storage(data=data, runs=runs, models=models, state_table=state_table, key=key)
 
-    def _runs_bucket(self) -> s3.Bucket:
+    def _create_runs_bucket(self) -> s3.Bucket:
         """Create a versioned write-once bucket.
 
         Life cycle: S3 selects objects by prefix, tag or size, and a round's intermediate results (updates, partial sums) are below
@@ -117,7 +120,7 @@ class Stores(Construct):
         (`edgetrain.cdk.update_expiry`) they stay, so that published rounds can be recomputed. But they become cheaper: after 30 days
         without access S3 moves them to colder tiers, and back when they are read.
         """
-        bucket = private_bucket(
+        bucket = create_private_bucket(
             self,
             "RunsBucket",
             key=self._key,
@@ -138,18 +141,18 @@ class Stores(Construct):
                 ),
                 s3.LifecycleRule(
                     id="NoncurrentVersions",
-                    noncurrent_version_expiration=NONCURRENT_FOR,
+                    noncurrent_version_expiration=NONCURRENT_LIFETIME,
                     expired_object_delete_marker=True,
                 ),
             ),
         )
-        bucket.add_cors_rule(**UPDATED_BY_PAGES)
-        bucket.add_to_resource_policy(write_once(bucket))
-        bucket.add_to_resource_policy(hidden_seeds(bucket))
+        bucket.add_cors_rule(**UPLOAD_CORS_RULE)
+        bucket.add_to_resource_policy(deny_overwrites(bucket))
+        bucket.add_to_resource_policy(deny_seed_access(bucket))
         return bucket
 
 
-def private_bucket(
+def create_private_bucket(
     scope: Construct,
     construct_id: str,
     *,
@@ -173,11 +176,11 @@ def private_bucket(
         lifecycle_rules=[abandoned, *rules],
         removal_policy=RemovalPolicy.RETAIN,
     )
-    acknowledge(bucket, {"AwsSolutions-S1": NO_ACCESS_LOGS})
+    acknowledge(bucket, {"AwsSolutions-S1": NO_ACCESS_LOGS_REASON})
     return bucket
 
 
-def write_once(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
+def deny_overwrites(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
     """Return a bucket policy statement that makes the objects of `pattern` write-once: it denies puts without `If-None-Match`.
 
     The parts of a multipart upload do not have the header: they create no object (`s3:ObjectCreationOperation` is
@@ -194,7 +197,7 @@ def write_once(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
     )
 
 
-def hidden_seeds(bucket: s3.Bucket) -> iam.PolicyStatement:
+def deny_seed_access(bucket: s3.Bucket) -> iam.PolicyStatement:
     """Return a bucket policy statement that denies access to the seeds of private runs to everybody except the noise role.
 
     That role belongs to another stack, which is deployed later, so it is identified by its path.

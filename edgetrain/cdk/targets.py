@@ -13,7 +13,7 @@ from edgetrain.deployment.targets import TARGET_VARIABLE, Target, host_target, m
 TARGET_KEY: Final = "edgetrain:target"
 
 
-def target_of(construct: Construct, architecture: lambda_.Architecture | None) -> Target:
+def resolve_target(construct: Construct, architecture: lambda_.Architecture | None) -> Target:
     """Return the deployment target that the context or the environment names; the default is `aws`.
 
     The embedded cloud (`host`) ignores `architecture`, because it runs every function on this machine's processor.

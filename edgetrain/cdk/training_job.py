@@ -8,19 +8,19 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
-from edgetrain.cdk.access import JOBS
+from edgetrain.cdk.access import TRAINING_JOBS_NAG_ARN
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import NO_INSTANCE, TRIES_OF_STARTING_JOBS, Tries
+from edgetrain.cdk.retries import INSTANCE_QUOTA_ERROR, JOB_START_RETRIERS, Retrier
 
 #: The rule that tells Step Functions about the end of a training job. AWS manages it, and defines its name.
-WAITING_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"
+JOB_EVENTS_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"
 CAUGHT: Final = "$.caught"
 #: "The account-level service limit 'ml.g5.xlarge for training job usage' is 0 Instances, with current utilization of ..."
-NONE_ALLOWED: Final = "*' is 0 Instances*"
+ZERO_QUOTA_MESSAGE: Final = "*' is 0 Instances*"
 
 
-def job_state(
-    scope: Construct, name: str, fields: Mapping[str, Any], retriers: Sequence[Tries] = ()
+def create_job_state(
+    scope: Construct, name: str, fields: Mapping[str, Any], retriers: Sequence[Retrier] = ()
 ) -> sfn.CustomState:
     """Create a state that starts a SageMaker training job and waits for its end.
 
@@ -28,7 +28,7 @@ def job_state(
     """
     resource = f"arn:{Aws.PARTITION}:states:::sagemaker:createTrainingJob.sync"
     state = sfn.CustomState(scope, name, state_json={"Type": "Task", "Resource": resource, **fields})
-    for retrier in (*TRIES_OF_STARTING_JOBS, *retriers):
+    for retrier in (*JOB_START_RETRIERS, *retriers):
         state.add_retry(**retrier.retry_props())
     return state
 
@@ -41,11 +41,11 @@ def wait_for_instance(
     Go to `later` if all instances of the type are in use, and to `never` if the account's quota is zero. Only AWS's message shows which.
     """
     allowed = sfn.Choice(scope, "AnyInstanceAllowed?")
-    allowed.when(sfn.Condition.string_matches(f"{CAUGHT}.Cause", NONE_ALLOWED), never)
-    state.add_catch(allowed.otherwise(later), errors=[NO_INSTANCE], result_path=CAUGHT)
+    allowed.when(sfn.Condition.string_matches(f"{CAUGHT}.Cause", ZERO_QUOTA_MESSAGE), never)
+    state.add_catch(allowed.otherwise(later), errors=[INSTANCE_QUOTA_ERROR], result_path=CAUGHT)
 
 
-def job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
+def build_job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
     """Return the statements that let a state machine run training jobs as `job_role`, with names that begin with `prefix`."""
 
     def format_arn(service: str, resource: str, name: str) -> str:
@@ -65,7 +65,7 @@ def job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[
         iam.PolicyStatement(actions=["iam:PassRole"], resources=[job_role.role_arn], conditions=only_to_sagemaker),
         iam.PolicyStatement(
             actions=["events:PutTargets", "events:PutRule", "events:DescribeRule"],
-            resources=[format_arn("events", "rule", WAITING_RULE)],
+            resources=[format_arn("events", "rule", JOB_EVENTS_RULE)],
         ),
     ]
 
@@ -73,5 +73,7 @@ def job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[
 def acknowledge_jobs(role: iam.Role, prefix: str = "") -> None:
     """Give cdk-nag the reason for the wildcard in the job names of `build_job_grants`."""
     acknowledge_resources(
-        role, [f"{JOBS.removesuffix('*')}{prefix}*"], "a job's name is generated when a training starts"
+        role,
+        [f"{TRAINING_JOBS_NAG_ARN.removesuffix('*')}{prefix}*"],
+        "a job's name is generated when a training starts",
     )

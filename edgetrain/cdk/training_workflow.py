@@ -15,31 +15,31 @@ from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
 from edgetrain.cdk.access import (
-    NO_RESOURCE,
+    NO_RESOURCE_REASON,
     STATE_MACHINE_TRACES_AND_LOGS,
     acknowledge_access,
-    statements_of,
-    without_resource,
+    allow_without_resource,
+    build_statements,
 )
-from edgetrain.cdk.delivered_logs import delivered_logs
-from edgetrain.cdk.invocation import invoke, payload
+from edgetrain.cdk.delivered_logs import create_vended_log_group
+from edgetrain.cdk.invocation import build_payload, create_invoke_state
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import THROTTLED, TRANSIENT, TRIES_OF_HANDING_OVER, TRIES_OF_TRAINING
-from edgetrain.cdk.sites.waking import let_wake_sites
+from edgetrain.cdk.retries import HAND_OVER_RETRIERS, THROTTLED, TRAINING_RETRIERS, TRANSIENT_RETRIERS
+from edgetrain.cdk.sites.waking import grant_wake_sites
 from edgetrain.cdk.storage import Storage
 from edgetrain.contracts import STARTED_BY, RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.support.grants import Access, Objects
 
 #: The state machine itself reads the list of batches, which are the items of the map TrainClients.
-ITEMS: Final = Access(runs=Objects(reads=("runs/*/rounds/*/batches.json",), tells_missing=False))
+READS_BATCHES: Final = Access(runs=Objects(reads=("runs/*/rounds/*/batches.json",), tells_missing=False))
 #: The rule that tells Step Functions about the end of a nested execution. AWS manages it, and defines its name.
-WAITING_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
-LAST: Final = {"run_id": "$.run_id", "round": "$.last_evaluation.round"}
+EXECUTION_EVENTS_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
+LAST_ROUND_REQUEST: Final = {"run_id": "$.run_id", "round": "$.last_evaluation.round"}
 ROUND: Final = {"run_id": "$.run_id", "round": "$.round"}
 #: These end the wait for devices or sites. Any other error means that they were not invited, and fails the run.
-TIME_IS_UP: Final = [sfn.Errors.TIMEOUT, sfn.Errors.HEARTBEAT_TIMEOUT]
+TIMEOUT_ERRORS: Final = [sfn.Errors.TIMEOUT, sfn.Errors.HEARTBEAT_TIMEOUT]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,13 +72,13 @@ class TrainingWorkflow(Construct):
         super().__init__(scope, construct_id)
         self._functions = functions
         self._storage = storage
-        log_group = delivered_logs(self, "Logs", service="states", key=storage.key)
-        role = self._role()
+        log_group = create_vended_log_group(self, "Logs", service="states", key=storage.key)
+        role = self._create_role()
         self.state_machine = sfn.StateMachine(
             self,
             "FederatedTraining",
             comment=f"Edgetrain: start this state machine for a federated run, with an input such as {json.dumps(sample_input(RunInput))}.",
-            definition_body=sfn.DefinitionBody.from_chainable(self._definition()),
+            definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
             role=role.without_policy_updates(),
             tracing_enabled=True,
             # Input and output are not logged: a run's records are in RunsBucket and in the state table.
@@ -88,14 +88,14 @@ class TrainingWorkflow(Construct):
 
     # --- the definition
 
-    def _definition(self) -> sfn.IChainable:
+    def _build_definition(self) -> sfn.IChainable:
         functions = self._functions
-        start = invoke(self, "StartRun", functions.start_run, START)
+        start = create_invoke_state(self, "StartRun", functions.start_run, START_REQUEST)
         more = sfn.Choice(self, "MoreRounds?")
-        select = invoke(
+        select = create_invoke_state(
             self, "SelectClients", functions.select_clients, {"run_id": "$.run_id", "round": "$.next_round"}
         )
-        reserve = invoke(
+        reserve = create_invoke_state(
             self,
             "ReservePrivacy",
             functions.reserve_privacy,
@@ -103,12 +103,12 @@ class TrainingWorkflow(Construct):
             keeps_reply=False,
         )
         train = self._train_cohort()
-        seal = invoke(self, "SealRound", functions.seal_round, {**ROUND, "batches": "$.trained.batches"})
+        seal = create_invoke_state(self, "SealRound", functions.seal_round, {**ROUND, "batches": "$.trained.batches"})
         aggregate = self._aggregate_updates()
-        close = invoke(self, "CloseRound", functions.close_round, ROUND, keeps_reply=False)
-        evaluate = invoke(self, "EvaluateModel", functions.evaluate_model, ROUND)
+        close = create_invoke_state(self, "CloseRound", functions.close_round, ROUND, keeps_reply=False)
+        evaluate = create_invoke_state(self, "EvaluateModel", functions.evaluate_model, ROUND)
         hand_over = self._hand_over()
-        publish = invoke(self, "PublishModel", functions.publish_model, {"run_id": "$.run_id"})
+        publish = create_invoke_state(self, "PublishModel", functions.publish_model, {"run_id": "$.run_id"})
         report = self._write_report()
         fail = self._fail_run(report)
         for state in (start, reserve, select, train, seal, aggregate, close, evaluate, publish):
@@ -124,12 +124,19 @@ class TrainingWorkflow(Construct):
         part_done = sfn.Succeed(self, "PartDone", comment="The execution that handed over the run continues here.")
         more.when(sfn.Condition.is_present(f"$$.Execution.Input.{STARTED_BY}"), part_done)
         more.when(has_more, hand_over.next(more))
-        collect = invoke(
-            self, "CollectMetrics", functions.evaluate_model, LAST, keeps_reply=False, constants={"is_last": True}
+        collect = create_invoke_state(
+            self,
+            "CollectMetrics",
+            functions.evaluate_model,
+            LAST_ROUND_REQUEST,
+            keeps_reply=False,
+            constants={"is_last": True},
         )
         collect.add_catch(fail, errors=[sfn.Errors.ALL])
-        ask = self._invite("AskForMetrics", {**payload(LAST), "is_last": True}, "$.last_evaluation.seconds")
-        ask.add_catch(collect, errors=TIME_IS_UP, result_path=sfn.JsonPath.DISCARD)
+        ask = self._invite(
+            "AskForMetrics", {**build_payload(LAST_ROUND_REQUEST), "is_last": True}, "$.last_evaluation.seconds"
+        )
+        ask.add_catch(collect, errors=TIMEOUT_ERRORS, result_path=sfn.JsonPath.DISCARD)
         ask.add_catch(fail, errors=[sfn.Errors.ALL])
         more.when(sfn.Condition.is_present("$.last_evaluation"), ask.next(collect).next(publish))
         more.otherwise(publish.next(self._promote(report, fail)))
@@ -155,11 +162,13 @@ class TrainingWorkflow(Construct):
         over, or when no device was seen for half of it. Step Functions requires a heartbeat that is shorter than the timeout. Sites send
         none, so they have their own state.
         """
-        invite = self._invite("InviteDevices", payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds")
+        invite = self._invite(
+            "InviteDevices", build_payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds"
+        )
         done = sfn.Pass(self, "DevicesDone", comment="SealRound decides whether there are enough updates.")
-        sites = self._invite("InviteSites", payload(ROUND), "$.device_wait_seconds")
+        sites = self._invite("InviteSites", build_payload(ROUND), "$.device_wait_seconds")
         for state in (invite, sites):
-            state.add_catch(done, errors=TIME_IS_UP).next(done)
+            state.add_catch(done, errors=TIMEOUT_ERRORS).next(done)
         wanted = sfn.Condition.number_greater_than("$.devices", 0)
         has_heartbeat = sfn.Condition.number_less_than_json_path("$.device_silence_seconds", "$.device_wait_seconds")
         choice = sfn.Choice(self, "DevicesWanted?")
@@ -183,19 +192,19 @@ class TrainingWorkflow(Construct):
             heartbeat_timeout=None if silence is None else sfn.Timeout.at(silence),
             result_path=sfn.JsonPath.DISCARD,
         )
-        for retry in TRANSIENT:
+        for retry in TRANSIENT_RETRIERS:
             invite.add_retry(**retry.retry_props())
         return invite
 
     def _train_clients(self) -> sfn.DistributedMap:
         """Train batches of clients concurrently. Items never fail. They end with a `BatchOutcome`; receipts are in the state table."""
-        train = invoke(
+        train = create_invoke_state(
             self,
             "TrainClient",
             self._functions.train_client,
             {**ROUND, "batch": "$.batch", "deadline": "$.deadline", "attempt": "$$.State.RetryCount"},
             timeout=sfn.Timeout.at("$.timeout_seconds"),
-            retriers=TRIES_OF_TRAINING,
+            retriers=TRAINING_RETRIERS,
             keeps_reply=False,
         )
         done = sfn.Pass(
@@ -219,7 +228,7 @@ class TrainingWorkflow(Construct):
             label="TrainClients",
             map_execution_type=sfn.StateMachineType.STANDARD,
             item_reader=sfn.S3JsonItemReader(bucket=self._storage.runs, key=sfn.JsonPath.string_at("$.batches_key")),
-            item_selector=payload(
+            item_selector=build_payload(
                 {
                     **ROUND,
                     "batch": "$$.Map.Item.Value",
@@ -261,11 +270,11 @@ class TrainingWorkflow(Construct):
             self,
             "AggregateUpdates",
             items_path="$.tiles",
-            item_selector=payload({**ROUND, "tile": "$$.Map.Item.Value"}),
+            item_selector=build_payload({**ROUND, "tile": "$$.Map.Item.Value"}),
             max_concurrency_path="$.max_concurrency",
             result_path=sfn.JsonPath.DISCARD,
         )
-        tile = invoke(self, "AggregateTile", self._functions.aggregate_tile, {**ROUND, "tile": "$.tile"})
+        tile = create_invoke_state(self, "AggregateTile", self._functions.aggregate_tile, {**ROUND, "tile": "$.tile"})
         every_tile.item_processor(tile)
         return every_tile
 
@@ -289,15 +298,15 @@ class TrainingWorkflow(Construct):
                 "OutputPath": "$.Output",
             },
         )
-        for retry in TRIES_OF_HANDING_OVER:
+        for retry in HAND_OVER_RETRIERS:
             state.add_retry(**retry.retry_props())
         return state
 
     def _promote(self, report: sfn.IChainable, fail: sfn.IChainable) -> sfn.Choice:
         """Promote the version if the run asks for it. If that fails, the run records the error and still succeeds."""
         request = {"run_id": "$.run_id", "version": "$.version"}
-        promote = invoke(self, "PromoteResult", self._functions.promote_result, request)
-        give_up = invoke(
+        promote = create_invoke_state(self, "PromoteResult", self._functions.promote_result, request)
+        give_up = create_invoke_state(
             self, "GiveUpPromotion", self._functions.promote_result, {**request, "error": "$.caught.Error"}
         )
         promote.add_catch(give_up, errors=[sfn.Errors.ALL], result_path="$.caught").next(report)
@@ -306,7 +315,9 @@ class TrainingWorkflow(Construct):
 
     def _write_report(self) -> sfn.Chain:
         """Write the report. If that fails, the execution ends as it would have ended without it: with the version or with the error."""
-        write = invoke(self, "WriteReport", self._functions.write_report, REPORT, keeps_reply=False)
+        write = create_invoke_state(
+            self, "WriteReport", self._functions.write_report, REPORT_REQUEST, keeps_reply=False
+        )
         published = sfn.Choice(self, "Published?")
         write.add_catch(published, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
         published.when(sfn.Condition.is_present("$.manifest_key"), sfn.Succeed(self, "RunSucceeded"))
@@ -317,7 +328,7 @@ class TrainingWorkflow(Construct):
         """Record the error, write the report, and end FAILED with one error and one message. If even recording fails, use the error
         that was caught.
         """
-        record = invoke(self, "FailRun", self._functions.fail_run, FAIL)
+        record = create_invoke_state(self, "FailRun", self._functions.fail_run, FAIL_REQUEST)
         record.next(report)
         unrecorded = sfn.Fail(
             self,
@@ -331,7 +342,7 @@ class TrainingWorkflow(Construct):
 
     # --- the role
 
-    def _role(self) -> iam.Role:
+    def _create_role(self) -> iam.Role:
         role = iam.Role(
             self,
             "Role",
@@ -343,21 +354,23 @@ class TrainingWorkflow(Construct):
                             actions=["lambda:InvokeFunction"],
                             resources=[function.function.function_arn for function in self._functions.all()],
                         ),
-                        *statements_of(ITEMS, self._storage),
+                        *build_statements(READS_BATCHES, self._storage),
                         # Part of the role itself: a state machine that waits for executions cannot be created without these rights.
                         iam.PolicyStatement(
                             actions=["events:PutTargets", "events:PutRule", "events:DescribeRule"],
                             resources=[
-                                Stack.of(self).format_arn(service="events", resource="rule", resource_name=WAITING_RULE)
+                                Stack.of(self).format_arn(
+                                    service="events", resource="rule", resource_name=EXECUTION_EVENTS_RULE
+                                )
                             ],
                         ),
-                        without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
+                        allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
                     ]
                 )
             },
         )
-        acknowledge_access(ITEMS, role, self._storage)
-        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        acknowledge_access(READS_BATCHES, role, self._storage)
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
         return role
 
     def _allow_executions(self, role: iam.Role) -> None:
@@ -393,7 +406,7 @@ class TrainingWorkflow(Construct):
             roles=[self._functions.invite_devices.role],
             statements=[iam.PolicyStatement(actions=["states:SendTaskSuccess"], resources=[machine.state_machine_arn])],
         )
-        let_wake_sites(self, self._functions.invite_devices.role)
+        grant_wake_sites(self, self._functions.invite_devices.role)
         # A run that was stopped keeps no room in a privacy budget.
         other_runs = iam.Policy(
             self,
@@ -410,13 +423,13 @@ class TrainingWorkflow(Construct):
             )
 
 
-START: Final = {
+START_REQUEST: Final = {
     "execution_arn": "$$.Execution.Id",
     "execution_name": "$$.Execution.Name",
     "input": "$$.Execution.Input",
 }
-REPORT: Final = {"execution_arn": "$$.Execution.Id", "input": "$$.Execution.Input"}
-FAIL: Final = {
+REPORT_REQUEST: Final = {"execution_arn": "$$.Execution.Id", "input": "$$.Execution.Input"}
+FAIL_REQUEST: Final = {
     "execution_arn": "$$.Execution.Id",
     "input": "$$.Execution.Input",
     "error": "$.Error",

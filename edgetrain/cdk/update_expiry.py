@@ -21,7 +21,7 @@ from edgetrain.contracts import ExpireUpdatesRequest
 from edgetrain.deployment.targets import Target
 from edgetrain.support.grants import Access, Objects, Rows
 
-EVERY: Final = Duration.hours(1)
+SCHEDULE_INTERVAL: Final = Duration.hours(1)
 DELETIONS: Final = "runs/*/deletions/*"
 ACCESS: Final = Access(
     runs=Objects(
@@ -71,4 +71,4 @@ class UpdateExpiry(Construct):
         )
         event = events.RuleTargetInput.from_object(ExpireUpdatesRequest(days=days).model_dump())
         call = targets.LambdaFunction(expiring.function, event=event)
-        events.Rule(self, "Schedule", schedule=events.Schedule.rate(EVERY), targets=[call])
+        events.Rule(self, "Schedule", schedule=events.Schedule.rate(SCHEDULE_INTERVAL), targets=[call])

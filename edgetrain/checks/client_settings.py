@@ -68,7 +68,7 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
         return None
     from edgetrain.federated.strategies import get_strategy
     from edgetrain.federated.strategies.checked import CheckedStrategy
-    from edgetrain.federated.strategies.client_sides import describe_client_side, describe_local
+    from edgetrain.federated.strategies.client_sides import describe_client_side, describe_local_layers
 
     strategy, client_side = get_strategy(wanted, code=code), None
     if isinstance(strategy, CheckedStrategy):
@@ -80,7 +80,9 @@ def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings,
         if client_side is not None and (optimizers := getattr(strategy.strategy, "optimizers", None)) is not None:
             _check_optimizers(client_side, optimizers, spec, client)
     return (
-        describe_local(run_input.local_layers, spec) if client_side is None and run_input.local_layers else client_side
+        describe_local_layers(run_input.local_layers, spec)
+        if client_side is None and run_input.local_layers
+        else client_side
     )
 
 

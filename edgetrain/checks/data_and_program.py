@@ -12,7 +12,7 @@ from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.errors import TaskChanged
 
 #: Number of labels that a message lists. Of more labels, it shows only the first that differs.
-MOST_LABELS: Final = 10
+MAX_LABELS: Final = 10
 #: The entry of a data set's source with the options of its import, with placeholders for paths.
 IMPORT_OPTIONS: Final = "options"
 #: For data sets without that entry: their source -> the options that import such data.
@@ -137,7 +137,7 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
 
 
 def _labels(stored: Sequence[str], wanted: Sequence[str]) -> tuple[str, str]:
-    if max(len(stored), len(wanted)) <= MOST_LABELS:
+    if max(len(stored), len(wanted)) <= MAX_LABELS:
         return f"the labels {', '.join(stored)}", ", ".join(wanted)
     if len(stored) != len(wanted):
         return f"{len(stored)} labels", str(len(wanted))

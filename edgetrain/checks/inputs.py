@@ -9,11 +9,16 @@ from edgetrain import limits
 from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.checks.evaluations import check_evaluation_input
 from edgetrain.checks.sentences import expected_input, sentence_of, short
-from edgetrain.contracts import FEWEST_MASKED, NEW_INPUT, Contract, RunInput
+from edgetrain.contracts import MIN_MASKED, NEW_INPUT, Contract, RunInput
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import hand_over
 from edgetrain.federated.sums import number_format
-from edgetrain.federated.tolerance import COMPARING, UPDATES_BESIDE, UPDATES_FOR_A_LIAR, number_of
+from edgetrain.federated.tolerance import (
+    DISTANCE_RULES,
+    EXTRA_UPDATES,
+    UPDATES_PER_BYZANTINE_CLIENT,
+    convert_share_to_count,
+)
 
 Input = TypeVar("Input", bound=Contract)
 #: Below this, a float represents every integer.
@@ -46,7 +51,7 @@ def check_input(run_input: RunInput) -> None:
     _check_population(run_input)
     _check_robust_rule(run_input)
     try:
-        number_format.choose(run_input.clients_per_round, run_input.max_abs_delta, run_input.max_examples)
+        number_format.choose_number_format(run_input.clients_per_round, run_input.max_abs_delta, run_input.max_examples)
     except ValueError as error:
         raise InvalidRunInput(str(error)) from error
 
@@ -64,7 +69,7 @@ def check_rounds(run_input: RunInput) -> None:
                 f"expected {wanted} ({run_input.functions})"
             )
     try:
-        hand_over.check_length(run_input)
+        hand_over.check_history_length(run_input)
     except ValueError as error:
         raise InvalidRunInput(str(error)) from error
 
@@ -89,9 +94,9 @@ def _check_sizes(given: RunInput) -> None:
         )
     if given.privacy is not None and given.privacy.device_rounds is not None and not given.devices:
         raise InvalidRunInput("privacy.device_rounds: expected none in a run without devices")
-    if given.secure_aggregation and given.fewest_masked < FEWEST_MASKED:
+    if given.secure_aggregation and given.fewest_masked < MIN_MASKED:
         raise InvalidRunInput(
-            f"min_clients is {given.fewest_masked}: expected {FEWEST_MASKED} or more with secure_aggregation, because the sum of a "
+            f"min_clients is {given.fewest_masked}: expected {MIN_MASKED} or more with secure_aggregation, because the sum of a "
             "single update is this update"
         )
 
@@ -112,15 +117,15 @@ def _check_population(given: RunInput) -> None:
 def _check_robust_rule(run_input: RunInput) -> None:
     """Check that a robust rule can hold a round's updates, and tolerates its liars however many updates are missing."""
     strategy, most = run_input.strategy, run_input.clients_per_round
-    bound = limits.MOST_COMPARED if strategy.name in COMPARING or strategy.rule == "weigh" else limits.MOST_COMBINED
+    bound = limits.MAX_COMPARED if strategy.name in DISTANCE_RULES or strategy.rule == "weigh" else limits.MAX_COMBINED
     if strategy.is_robust and most > bound:
         raise InvalidRunInput(
             f"clients_per_round is {most}: expected at most {bound:,} with {strategy.name}, which keeps all updates of a round in "
             "memory"
         )
-    for updates in range(run_input.quorum, most + 1) if strategy.name in UPDATES_FOR_A_LIAR else ():
-        liars = number_of(strategy.liars or 0.0, updates)
-        needed = UPDATES_FOR_A_LIAR[strategy.name] * liars + UPDATES_BESIDE
+    for updates in range(run_input.quorum, most + 1) if strategy.name in UPDATES_PER_BYZANTINE_CLIENT else ():
+        liars = convert_share_to_count(strategy.liars or 0.0, updates)
+        needed = UPDATES_PER_BYZANTINE_CLIENT[strategy.name] * liars + EXTRA_UPDATES
         if updates < needed:
             purpose = f" to withstand {liars} malicious ones" if liars else ""
             smaller = f", or a strategy.liars below {strategy.liars}" if liars else ""

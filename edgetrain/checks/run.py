@@ -288,7 +288,7 @@ def _check_clients(wanted: RunInput, index: DataIndex) -> None:
         raise InvalidRunInput(f"min_clients is {wanted.quorum}: {at_most}")
     for number, cohort in enumerate(wanted.cohorts or (), 1):
         try:
-            sampling.named(index.clients, cohort)
+            sampling.select_by_name(index.clients, cohort)
         except ValueError as error:
             raise InvalidRunInput(
                 f"cohorts: that of round {number}: {error} in the data of task {wanted.task!r}"

@@ -9,7 +9,7 @@ from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.checks.inputs import check_input
 from edgetrain.contracts import (
     DEFAULT_DELTA,
-    FEWEST_MASKED,
+    MIN_MASKED,
     BudgetUse,
     DeclaredBudget,
     DeclaredTask,
@@ -21,7 +21,7 @@ from edgetrain.contracts import (
     SiteNeeds,
     TaskSpec,
 )
-from edgetrain.contracts.privacy.examples import MOST_EXAMPLE_EPSILON, SAMPLING_RATE
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, SAMPLING_RATE
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.example_settings import apply_example_privacy, count_private_steps
@@ -94,7 +94,7 @@ def _default_privacy(
         raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
     step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
     delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
-    epsilon = min(compute_rdp_epsilon([(step, steps)], delta), MOST_EXAMPLE_EPSILON)
+    epsilon = min(compute_rdp_epsilon([(step, steps)], delta), MAX_EXAMPLE_EPSILON)
     return ExamplePrivacySettings(
         epsilon=float(SHOWN.create_decimal_from_float(epsilon)), delta=delta, sampling_rate=rate
     )
@@ -102,9 +102,9 @@ def _default_privacy(
 
 def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noiseless: Sequence[str]) -> None:
     """Check an input with the choices. A refusal says where they come from, since the user has not typed them."""
-    if unmasked and len(wanted.sites) < FEWEST_MASKED:
+    if unmasked and len(wanted.sites) < MIN_MASKED:
         raise InvalidRunInput(
-            f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): expected at least {FEWEST_MASKED} sites"
+            f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): expected at least {MIN_MASKED} sites"
         )
     try:
         check_combinations(Draft(wanted, "deployment", spec))

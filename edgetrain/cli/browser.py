@@ -78,20 +78,20 @@ def _disabled_features(chromium: "BrowserType", program: str) -> str:
     return "--disable-features=" + ",".join([*re.findall(r"--disable-features=(\S+)", command), *UNUSED_FEATURES])
 
 
-def _camera(folder: Path, picture: bytes | None) -> list[str]:
-    """Return the arguments of a browser whose camera shows `picture`."""
-    if picture is None:
+def _camera(folder: Path, image: bytes | None) -> list[str]:
+    """Return the arguments of a browser whose camera shows `image`."""
+    if image is None:
         return []
     film = folder / "camera.y4m"
-    film.write_bytes(_film(picture))
+    film.write_bytes(_film(image))
     return ["--use-fake-device-for-media-stream", f"--use-file-for-fake-video-capture={film}"]
 
 
-def _film(picture: bytes) -> bytes:
+def _film(image: bytes) -> bytes:
     """Return two equal frames as a YUV4MPEG2 file, which the browser repeats. Few frames a second keep the machine free for the rest."""
     from PIL import Image
 
-    light, *colours = Image.open(io.BytesIO(picture)).convert("YCbCr").split()
+    light, *colours = Image.open(io.BytesIO(image)).convert("YCbCr").split()
     width, height = light.size
     # Films use 219 levels of light and 224 of each colour; photographs use 255.
     planes = [light.point(lambda level: round(16 + level * 219 / 255))]

@@ -69,8 +69,8 @@ from edgetrain.contracts.privacy.clients import PrivacySettings as PrivacySettin
 from edgetrain.contracts.privacy.clients import ReservedRound as ReservedRound
 from edgetrain.contracts.privacy.clients import RoundPrivacy as RoundPrivacy
 from edgetrain.contracts.privacy.clients import SpentPrivacy as SpentPrivacy
-from edgetrain.contracts.privacy.examples import LEAST_EXAMPLE_NOISE as LEAST_EXAMPLE_NOISE
-from edgetrain.contracts.privacy.examples import MOST_EXAMPLE_NOISE as MOST_EXAMPLE_NOISE
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_NOISE as MAX_EXAMPLE_NOISE
+from edgetrain.contracts.privacy.examples import MIN_EXAMPLE_NOISE as MIN_EXAMPLE_NOISE
 from edgetrain.contracts.privacy.examples import ExamplePrivacy as ExamplePrivacy
 from edgetrain.contracts.privacy.examples import ExamplePrivacySettings as ExamplePrivacySettings
 from edgetrain.contracts.privacy.examples import ExampleUse as ExampleUse
@@ -127,7 +127,7 @@ from edgetrain.contracts.records import Tile as Tile
 from edgetrain.contracts.records import TileResult as TileResult
 from edgetrain.contracts.records import UpdateEntry as UpdateEntry
 from edgetrain.contracts.run_input import CUSTOM_STRATEGY as CUSTOM_STRATEGY
-from edgetrain.contracts.run_input import FEWEST_MASKED as FEWEST_MASKED
+from edgetrain.contracts.run_input import MIN_MASKED as MIN_MASKED
 from edgetrain.contracts.run_input import NEW_INPUT as NEW_INPUT
 from edgetrain.contracts.run_input import ROBUST_RULES as ROBUST_RULES
 from edgetrain.contracts.run_input import STRATEGY_DEFAULTS as STRATEGY_DEFAULTS

@@ -178,7 +178,7 @@ class ScoredModel(Contract):
     history: tuple[dict[str, float], ...] = ()
     #: A detector's worst images; earlier releases kept the first ones of the test set.
     pictures: tuple[SeenPicture, ...] = ()
-    pictures_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
+    images_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
     quality: Quality | Assessment | None = optional()
 
 

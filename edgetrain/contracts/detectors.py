@@ -24,8 +24,8 @@ class DetectorInput(Contract):
     RGB, float32, each pixel value p in 0..255 as p * `scale` + `offset`.
     """
 
-    height: int = Field(ge=1, le=limits.PICTURE_SIDE)
-    width: int = Field(ge=1, le=limits.PICTURE_SIDE)
+    height: int = Field(ge=1, le=limits.IMAGE_SIDE)
+    width: int = Field(ge=1, le=limits.IMAGE_SIDE)
     scale: float
     offset: float
 

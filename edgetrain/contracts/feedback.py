@@ -27,8 +27,8 @@ class Feedback(Contract):
     task: Identifier
     picture_key: str
     sha256: Sha256 = Field(description="SHA-256 of the image.")
-    width: int = Field(ge=1, le=limits.PICTURE_SIDE)
-    height: int = Field(ge=1, le=limits.PICTURE_SIDE)
+    width: int = Field(ge=1, le=limits.IMAGE_SIDE)
+    height: int = Field(ge=1, le=limits.IMAGE_SIDE)
     objects: tuple[ObjectRow, ...] = Field(max_length=limits.FEEDBACK_OBJECTS)
     labels: tuple[str, ...] = Field(min_length=1)
     model_version: int = Field(ge=1, description="The version whose detections were corrected.")
@@ -38,7 +38,7 @@ class Feedback(Contract):
     reviewed_at: str | None = None
 
     @model_validator(mode="after")
-    def _objects_are_of_the_picture(self) -> Self:
+    def _objects_are_of_the_image(self) -> Self:
         for kind, xmin, ymin, xmax, ymax in self.objects:
             if kind >= len(self.labels) or xmin >= xmax or ymin >= ymax:
                 raise ValueError("an object has no label or no area")

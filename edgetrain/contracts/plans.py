@@ -68,8 +68,8 @@ PlannedActivation = Literal[FirstActivation]
 #: `gru_reset_before` is Keras's GRU with `reset_after=False`.
 CellKind = Literal["simple", "lstm", "gru", "gru_reset_before"]
 CellActivation = Literal["linear", "relu", PlannedActivation]
-MOST_SOURCES: Final = 8
-MOST_VALUES: Final = 65_536
+MAX_SOURCES: Final = 8
+MAX_VALUES: Final = 65_536
 Extent = Annotated[int, Field(ge=1, le=65_536)]
 #: Vertical and horizontal. For a series only the second counts, and the first is 1.
 Extents = tuple[Extent, Extent]
@@ -106,7 +106,7 @@ class PlanStep(Contract):
     """
 
     operator: PlannedOperator
-    sources: tuple[Index, ...] = Field(max_length=MOST_SOURCES)
+    sources: tuple[Index, ...] = Field(max_length=MAX_SOURCES)
     weights: tuple[Index, ...] = _usually((), max_length=4)
     padding: Literal["same", "valid"] = _usually("valid")
     strides: Extents = _usually((1, 1))
@@ -129,7 +129,7 @@ class PlanStep(Contract):
     epsilon: float = _usually(0.0, ge=0)
     momentum: float = _usually(0.0, ge=0, le=1)
     unscaled: bool = _usually(False, "A normalisation has no gamma.")
-    values: tuple[float, ...] = _usually((), "Of a constant: all, or one for all.", max_length=MOST_VALUES)
+    values: tuple[float, ...] = _usually((), "Of a constant: all, or one for all.", max_length=MAX_VALUES)
     penalties: tuple[tuple[float, float], ...] = _usually((), "The L1 and L2 factors of each weight.", max_length=4)
     cell: PlannedCell | None = _usually(None, "Of a recurrent step.")
 

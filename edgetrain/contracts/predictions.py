@@ -14,7 +14,7 @@ FROM_ARRAYS: Final = "from_arrays"
 Takes = Literal["rows", "pictures", "arrays"]
 #: The formats of a trainer's boxes (`edgetrain.detection.output_formats`).
 BoxFormat = Literal["ultralytics", "torchvision", "transformers"]
-Side = Annotated[int, Field(ge=1, le=limits.PICTURE_SIDE)]
+Side = Annotated[int, Field(ge=1, le=limits.IMAGE_SIDE)]
 
 
 class ImageFit(Contract):

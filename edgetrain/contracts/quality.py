@@ -99,7 +99,7 @@ class RunQuality(Contract):
 
     quality: Quality | Assessment
     pictures: tuple[SeenPicture, ...] = ()
-    pictures_of: ShownPart = "test"
+    images_of: ShownPart = "test"
 
 
 class Verdict(Document):

@@ -31,9 +31,9 @@ ADMINS: Final = "admins"
 #: Context of a validation: the input belongs to a new run. Stored runs may have values that are no longer valid for new ones.
 NEW_INPUT: Final = {"input": "new"}
 #: From this cohort size on, one client may fail, unless the input says otherwise.
-FEWEST_WITH_ONE_TO_SPARE: Final = 3
+MIN_WITH_ONE_TO_SPARE: Final = 3
 #: The minimum number of clients in a round with secure aggregation: the sum of a single update would reveal it.
-FEWEST_MASKED: Final = 2
+MIN_MASKED: Final = 2
 #: Refusals that a client's examples can cause.
 CAUSED_BY_DATA: Final = frozenset(kind.__name__ for kind in (UpdateNotFinite, UpdateOutOfBounds, UpdateNormExceeded))
 #: Strategy -> its settings and their defaults: those of the papers, except for the adaptive strategies' server learning rate,
@@ -457,13 +457,13 @@ class RunInput(Contract):
         """Return the minimum number of accepted updates in a round: `min_clients`, or 80 % of the functions' clients, rounded up, and all
         but one of three or four clients. Missing devices do not count against a round, but masks need two updates. Sites are all needed.
         """
-        least = min(FEWEST_MASKED, self.clients_per_round) if self.secure_aggregation and self.devices else 1
+        least = min(MIN_MASKED, self.clients_per_round) if self.secure_aggregation and self.devices else 1
         return self.min_clients or len(self.sites) or max(least, _most_of(self.functions))
 
     @property
     def fewest_masked(self) -> int:
         """Return the minimum number of clients whose sum the mask keeper reveals."""
-        return self.quorum if self.privacy is None or self.sites else self.min_clients or FEWEST_MASKED
+        return self.quorum if self.privacy is None or self.sites else self.min_clients or MIN_MASKED
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
         """Return the minimum number of accepted updates in a round for which this many of the functions' clients were drawn.
@@ -482,5 +482,5 @@ class RunInput(Contract):
 
 def _most_of(clients: int) -> int:
     """Return 80 % of the clients, rounded up, and all but one of three or four clients."""
-    most = clients - 1 if clients >= FEWEST_WITH_ONE_TO_SPARE else clients
+    most = clients - 1 if clients >= MIN_WITH_ONE_TO_SPARE else clients
     return min(most, -(-8 * clients // 10))

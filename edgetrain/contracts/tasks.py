@@ -122,7 +122,7 @@ class OptimizerSettings(Contract):
 
 
 class ClientSettings(OptimizerSettings):
-    """Training settings of a client (`edgetrain.runtime.program`, `edgetrain.runtime.steps`).
+    """Training settings of a client (`edgetrain.runtime.training_program`, `edgetrain.runtime.steps`).
 
     A client trains for `epochs` epochs, for `steps` steps, or with `full_batch` for one step on all its data (FedSGD).
     """
@@ -268,7 +268,7 @@ class TrainingDefaults(Contract):
         """Return the defaults for `count` training examples, with a fixed number of epochs."""
         if self.examples_seen is None:
             return self
-        epochs = min(self.epochs, max(limits.LEAST_EPOCHS, round(self.examples_seen / count)))
+        epochs = min(self.epochs, max(limits.MIN_EPOCHS, round(self.examples_seen / count)))
         return self.model_copy(update={"epochs": epochs, "examples_seen": None})
 
     def fill(self, settings: Settings) -> Settings:

@@ -2,19 +2,19 @@
 
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
 from edgetrain.text.option_words import option
 from edgetrain.text.remarks import Remarks
 
-Array = npt.NDArray[Any]
 #: `x`, `y`, and the weights if there are any.
 Examples = tuple[Array, Array, Array | None]
 OVERLAP: Final = (

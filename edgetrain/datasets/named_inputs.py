@@ -13,7 +13,7 @@ from edgetrain.datasets.tabular.differences import Differences
 from edgetrain.datasets.tabular.frames import array_of, is_frame, is_named, labels_of, names_of, table_of
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array
+from edgetrain.support.array_types import Array
 from edgetrain.tables.columns import Columns, Number
 from edgetrain.tables.examples import note_unused
 from edgetrain.tables.table import table_of_frame

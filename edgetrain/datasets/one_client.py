@@ -14,11 +14,10 @@ from edgetrain.datasets.client_parts import rows_of
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.runtime.own_data import Inputs
+from edgetrain.support.array_types import Array
 from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.text.option_words import Words, worded
-
-Array = npt.NDArray[Any]
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from edgetrain.contracts.sites.data import DataFormat
 from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder, NpzSource
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, formats_in, other_format
 from edgetrain.datasets.decoded import Decoded
-from edgetrain.datasets.sources import MOST_EXAMPLES, ClientSource
+from edgetrain.datasets.sources import MAX_EXAMPLES, ClientSource
 from edgetrain.datasets.tabular.files import TableOptions, Tables
 from edgetrain.datasets.tabular.source import TableSource
 from edgetrain.datasets.train_test_split import HoldOut
@@ -45,7 +45,7 @@ CONTENTS: Final[Mapping[FormatName, str]] = {
     "yolo": "boxes in YOLO format",
 }
 #: Dimensions of an image: height, width, colours.
-PICTURE: Final = 3
+IMAGE: Final = 3
 #: Images whose names are searched in the beginning of a table.
 SEARCHED: Final = 1_000
 
@@ -105,18 +105,18 @@ class Folder:
             return self._boxes
         tables = {path.suffix.lower() for path in self.files}.intersection(ENDINGS)
         arrays = [path for path in self.files if path.suffix.lower() == NPZ]
-        takes_pictures = task is None or (len(task.x.shape) == PICTURE and task.kind == "classification")
-        pictures = self.pictures if takes_pictures else []
-        boxes = self._boxes if task is None and (pictures or (self.path.is_file() and not tables)) else []
+        takes_images = task is None or (len(task.x.shape) == IMAGE and task.kind == "classification")
+        images = self.pictures if takes_images else []
+        boxes = self._boxes if task is None and (images or (self.path.is_file() and not tables)) else []
         likely: list[tuple[FormatName, object]] = [
             ("npz", any(map(_may_have_examples, arrays))),
             *((name, True) for name in boxes),
             ("leaf", self.options.owner is None and any(map(self._is_of_leaf, self.files))),
-            ("images", self._are_in_classes(pictures, task)),
-            ("csv", tables - {".txt"} or (self.path.is_file() and not (arrays or pictures))),
+            ("images", self._are_in_classes(images, task)),
+            ("csv", tables - {".txt"} or (self.path.is_file() and not (arrays or images))),
         ]
         # A text file may be a README, and an image a plot. If there is nothing else, their readers say what is wrong.
-        others: list[tuple[FormatName, object]] = [("npz", arrays), ("csv", tables), ("images", pictures)]
+        others: list[tuple[FormatName, object]] = [("npz", arrays), ("csv", tables), ("images", images)]
         return [name for name, found in likely if found] or [name for name, found in others if found][:1]
 
     def format(self, task: Task | None = None) -> FormatName:
@@ -137,7 +137,7 @@ class Folder:
             )
         if not found:
             raise self.without_data(task)
-        if task is None and found[:2] == ["images", "csv"] and not self._lists_its_pictures():
+        if task is None and found[:2] == ["images", "csv"] and not self._lists_its_images():
             raise DataFileInvalid(
                 f"{self.path} has both tables and images in folders, and no task says which are the data: expected "
                 f"{option('csv')} or {option('images')}, in Python as in data=edgetrain.DataOptions(images=...)"
@@ -227,7 +227,7 @@ class Folder:
         from edgetrain.datasets.boxes.yolo import YoloFolder
 
         options = self.options
-        clients, most = (options.clients, MOST_EXAMPLES) if options.owner is None else (1, sys.maxsize)
+        clients, most = (options.clients, MAX_EXAMPLES) if options.owner is None else (1, sys.maxsize)
         if name == "coco":
             return CocoFolder(self.path, options.images, clients, classes, most)
         encoding = options.tables.reading.encoding
@@ -257,9 +257,9 @@ class Folder:
 
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
-    def _are_in_classes(self, pictures: list[Path], task: Task | None) -> bool:
+    def _are_in_classes(self, images: list[Path], task: Task | None) -> bool:
         """Return whether a folder of images is one of the task's classes; without a task, whether there are several folders."""
-        folders = {path.relative_to(self.path).parts[:-1] for path in pictures} - {()}
+        folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
         if task is None:
             return len(folders) > 1
         return not {*map(plain, task.labels)}.isdisjoint(plain(name) for names in folders for name in names)
@@ -268,7 +268,7 @@ class Folder:
         names = path.relative_to(self.path).as_posix().lower().split("/")
         return path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
 
-    def _lists_its_pictures(self) -> bool:
+    def _lists_its_images(self) -> bool:
         """Return whether a table has the name of an image, so that it is only an index of the images."""
         names = {path.name.encode(errors="replace") for path in self.pictures[:SEARCHED]}
         for path in self.files:

@@ -38,10 +38,10 @@ NETWORKS: Final = (
 #: For DP-SGD, where each further weight and step gets noise (`python -m benchmarks.site_budgets FOLDER --choose`).
 FOR_NOISE: Final = Network(0, (), steps=2, batch=limits.WHOLE_BATCH, learning_rate=1.5)
 NOISY_ROUNDS: Final = 25
-#: A client's steps in a round are at least about its network's, and at most about MOST_STEPS, within the limits of epochs and batches.
+#: A client's steps in a round are at least about its network's, and at most about MAX_STEPS, within the limits of epochs and batches.
 #: The weight decay is DECAY divided by the root of the number of rows.
-MOST_STEPS: Final = 200
-MOST_EPOCHS: Final = 20
+MAX_STEPS: Final = 200
+MAX_EPOCHS: Final = 20
 BATCH: Final = 20
 LARGEST_BATCH: Final = 256
 DECAY: Final = 0.5
@@ -276,8 +276,8 @@ def _client_source(survey: TableSurvey, network: Network, *, knows_rows: bool) -
     If the number of rows must not show, each client takes the same number of steps.
     """
     own = survey.rows / survey.clients
-    batch = min(max(network.batch, 2 ** round(math.log2(own / MOST_STEPS))), LARGEST_BATCH)
-    epochs = min(max(1, round(network.steps / math.ceil(own / batch))), MOST_EPOCHS)
+    batch = min(max(network.batch, 2 ** round(math.log2(own / MAX_STEPS))), LARGEST_BATCH)
+    epochs = min(max(1, round(network.steps / math.ceil(own / batch))), MAX_EPOCHS)
     larger = f"program_batch = {batch}\n" if batch != BATCH else ""
     unit = 1 if survey.classes else 2 * survey.numbers.scale[1] ** 2  # of the gradients of a squared error
     momentum = "" if network.momentum is None else f", momentum={network.momentum}"

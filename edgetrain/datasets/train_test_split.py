@@ -13,7 +13,7 @@ from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.text.option_words import option
 
 #: Largest fraction of a client's examples that `HoldOut.together` may use.
-MOST_OF_A_CLIENT: Final = 0.2
+MAX_OF_A_CLIENT: Final = 0.2
 #: 2**64 divided by the golden ratio. Its multiples spread evenly, also those of every second or tenth number (Fibonacci hashing).
 GOLDEN: Final = np.uint64(0x9E3779B97F4A7C15)
 
@@ -45,7 +45,7 @@ class HoldOut:
 
     def rows(self, client: str, count: int) -> npt.NDArray[np.bool_]:
         """Return which of `count` examples are test examples: at least one, but not all, if there are at least two."""
-        more = min(-(-self.together // self.clients), int(MOST_OF_A_CLIENT * count))
+        more = min(-(-self.together // self.clients), int(MAX_OF_A_CLIENT * count))
         wanted = max(1, round(self.share * count), more)
         wanted = min(wanted, count - 1) if self.share else 0
         rng = np.random.default_rng([self.seed, int.from_bytes(client.encode())])

@@ -6,11 +6,10 @@ W. Liu et al.: "SSD: Single Shot MultiBox Detector" (ECCV 2016), section 2.2, wi
 import math
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SsdAnchors
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: Scale and aspect ratio of the anchors in each cell of a first map that has fewer: a small square, and two of `min_scale`.
 FIRST_SMALL_SCALE = 0.1
 FIRST_ASPECT_RATIOS = (2.0, 0.5)

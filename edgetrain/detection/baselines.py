@@ -29,7 +29,7 @@ def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
     The median is that of the other half of the images, so that no image gets a box that was made from its own objects.
     """
     of_others = (_medians(objects[1::2]), _medians(objects[::2]))
-    return [of_others[picture % 2] for picture in range(len(objects))]
+    return [of_others[image % 2] for image in range(len(objects))]
 
 
 def grid_boxes(most: int) -> npt.NDArray[np.float64]:
@@ -54,11 +54,11 @@ def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -
     return counts
 
 
-def best_constant(counts: npt.NDArray[np.int64], pictures: int) -> float:
+def best_constant(counts: npt.NDArray[np.int64], images: int) -> float:
     """Return the AP50 of each class's best box, from `count_hits`. All its scores are equal, so that is its precision times its recall."""
     present = counts[counts[:, 0] > 0]
     hits = present[:, 1:].max(1)
-    return float(np.mean(hits / pictures * (hits / present[:, 0]))) if len(present) else 0.0
+    return float(np.mean(hits / images * (hits / present[:, 0]))) if len(present) else 0.0
 
 
 def worse_than_constant(metrics: dict[str, float]) -> str | None:

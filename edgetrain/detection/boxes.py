@@ -6,8 +6,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import SsdDecoder
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: An anchor enlarged by e to this power covers every image; larger exponents would overflow.
 LARGEST_EXPONENT = 30.0
 

@@ -8,7 +8,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
 from edgetrain.detection.detections import Detection
-from edgetrain.detection.scoring import average_precision, errors_by_picture
+from edgetrain.detection.scoring import average_precision, errors_by_image
 from edgetrain.detection.thresholds import ScoreCounts, counts_by_class
 
 Detected = Sequence[Sequence[Detection]]
@@ -38,12 +38,12 @@ def findings_in(detected: Detected, objects: Objects, labels: Sequence[str], min
     return findings_of(counts_by_class(detected, objects, labels), labels, min_score, pictures=len(objects), ap50=ap50)
 
 
-def worst_pictures(
+def worst_images(
     detected: Detected, objects: Objects, labels: Sequence[str], min_score: float
 ) -> tuple[SeenPicture, ...]:
     """Return the images with most missed objects and wrong boxes, the worst first."""
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
-    errors = errors_by_picture(drawn, objects, labels)
+    errors = errors_by_image(drawn, objects, labels)
     return tuple(
         SeenPicture(
             row=row,

@@ -14,7 +14,7 @@ PRETRAINED: Final = "mobilenet"
 LARGE: Final = "mobilenet-large"
 #: The entry of a data set's source which says why its images were scaled for their model.
 MODEL_REASON: Final = "model_reason"
-WITHOUT_PICTURES: Final = (
+WITHOUT_IMAGES: Final = (
     f"Model {PRETRAINED}, because there are no images to choose by. It suits a fixed camera, or one class of large objects; "
     f"for varied scenes or tiny objects, add --model {LARGE}."
 )

@@ -1,17 +1,16 @@
 """Read a detector's outputs as Ultralytics, torchvision and `transformers` write them. Their names say which format it is."""
 
 from collections.abc import Collection, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts.predictions import BoxFormat
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.suppression import suppress
 from edgetrain.errors import ModelDiverged
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: Format -> the names of its outputs.
 OUTPUT_NAMES: Final[Mapping[BoxFormat, tuple[str, ...]]] = {
     "ultralytics": ("output0",),

@@ -17,7 +17,7 @@ from edgetrain.detection.pictures import (
     shrink_parts,
     to_jpeg,
 )
-from edgetrain.detection.structure import END_OF_PICTURE, JPEG, damaged
+from edgetrain.detection.structure import END_OF_IMAGE, JPEG, damaged
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,11 +40,11 @@ def read_header(body: bytes) -> Header:
     Raises:
         PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
     """
-    picture = own_essence(body)
-    if picture.media_type == JPEG and not picture.body.endswith(bytes((0xFF, END_OF_PICTURE))):
+    image = own_essence(body)
+    if image.media_type == JPEG and not image.body.endswith(bytes((0xFF, END_OF_IMAGE))):
         raise damaged("it ends too early")
-    is_large = len(body) > limits.PICTURE_BYTES or max(picture.width, picture.height) > limits.PICTURE_SIDE
-    return Header(picture.width, picture.height, orientation_of(open_image(picture)), is_large, is_deep(body))
+    is_large = len(body) > limits.IMAGE_BYTES or max(image.width, image.height) > limits.IMAGE_SIDE
+    return Header(image.width, image.height, orientation_of(open_image(image)), is_large, is_deep(body))
 
 
 def scale(body: bytes) -> bytes:

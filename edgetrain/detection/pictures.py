@@ -68,7 +68,7 @@ UPPER_BITS: Final = (
     "16-bit images of which only the upper 8 bits are used (those of a camera with 10 or 12 bits are almost black)"
 )
 #: Formats that Pillow only recognises, or reads with another program.
-NO_PICTURES: Final = frozenset({"BUFR", "EPS", "GRIB", "HDF5", "MPEG", "WMF"})
+NO_IMAGES: Final = frozenset({"BUFR", "EPS", "GRIB", "HDF5", "MPEG", "WMF"})
 
 
 @dataclass(frozen=True)
@@ -169,7 +169,7 @@ def own_essence(body: bytes) -> Essence:
 
 def _decode(image: Image.Image) -> Image.Image:
     """Decode an image and turn it upright. A JPEG that is larger than the API allows is decoded at a fraction of its size."""
-    if max(image.size) > limits.PICTURE_SIDE:
+    if max(image.size) > limits.IMAGE_SIDE:
         image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
     return _upright(_loaded(image), orientation_of(image))
 
@@ -209,7 +209,7 @@ def _check_pixels(width: int, height: int) -> None:
 def own_formats() -> dict[str, str]:
     """Return the endings of the files that are read from their owner, with Pillow's names of their formats."""
     endings = Image.registered_extensions()
-    return {ending: name for ending, name in endings.items() if name in Image.OPEN and name not in NO_PICTURES}
+    return {ending: name for ending, name in endings.items() if name in Image.OPEN and name not in NO_IMAGES}
 
 
 def shrink(body: bytes, side: int = limits.DETECTION_SIDE) -> Shrunk:

@@ -50,7 +50,7 @@ def matches_of(
     return matches
 
 
-def errors_by_picture(
+def errors_by_image(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> npt.NDArray[np.int64]:
     """Return [images, 2]: the missed objects and the wrong detections in each image, at an overlap of one half."""
@@ -93,24 +93,24 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
     from pycocotools.cocoeval import COCOeval
 
     truths = [
-        _annotation(picture, int(label), box) | {"iscrowd": int(crowd), "id": 1 + picture * objects.shape[1] + row}
-        for picture, rows in enumerate(objects)
+        _annotation(image, int(label), box) | {"iscrowd": int(crowd), "id": 1 + image * objects.shape[1] + row}
+        for image, rows in enumerate(objects)
         for row, (label, *box, crowd) in enumerate(rows.tolist())
         if label >= 0
     ]
     results = [
-        _annotation(picture, detection.label, (detection.xmin, detection.ymin, detection.xmax, detection.ymax))
+        _annotation(image, detection.label, (detection.xmin, detection.ymin, detection.xmax, detection.ymax))
         | {"score": detection.score}
-        for picture, detections in enumerate(detected)
+        for image, detections in enumerate(detected)
         for detection in detections
     ]
     with contextlib.redirect_stdout(io.StringIO()):  # the tool prints its timing
         truth, predictions = COCO(), COCO()
-        pictures = [{"id": picture} for picture in range(len(objects))]
+        images = [{"id": image} for image in range(len(objects))]
         classes = [{"id": number, "name": label} for number, label in enumerate(labels)]
-        truth.dataset = {"images": pictures, "annotations": truths, "categories": classes}
+        truth.dataset = {"images": images, "annotations": truths, "categories": classes}
         predictions.dataset = {
-            "images": pictures,
+            "images": images,
             "annotations": [result | {"id": 1 + i, "iscrowd": 0} for i, result in enumerate(results)],
             "categories": classes,
         }
@@ -125,11 +125,11 @@ def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.
     return evaluation
 
 
-def _annotation(picture: int, label: int, box: Sequence[float]) -> dict[str, Any]:
+def _annotation(image: int, label: int, box: Sequence[float]) -> dict[str, Any]:
     xmin, ymin, xmax, ymax = (SIDE * edge for edge in box)
     width, height = xmax - xmin, ymax - ymin
     return {
-        "image_id": picture,
+        "image_id": image,
         "category_id": label,
         "bbox": [xmin, ymin, width, height],
         "area": width * height,

@@ -22,7 +22,7 @@ MARKER: Final = re.compile(rb"(?:[^\xff]|\xff\x00){,%d}\xff+([^\x00\xff])" % STR
 #: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur. With `\xff+` it takes 20 times as long.
 MARKER_IN_SCAN: Final = re.compile(rb"\xff([\x02-\xcf\xd8-\xfe])")
 START_OF_SCAN: Final = 0xDA
-END_OF_PICTURE: Final = 0xD9
+END_OF_IMAGE: Final = 0xD9
 START_OF_FRAME: Final = frozenset(range(0xC0, 0xD0)) - {0xC4, 0xC8, 0xCC}
 #: Markers without a length: none of them may occur before the first scan.
 STANDALONE: Final = frozenset({0x01, *range(0xD0, 0xDA)})
@@ -51,7 +51,7 @@ def media_type(body: bytes) -> str | None:
     return next((name for name, signature in SIGNATURES.items() if body.startswith(signature)), None)
 
 
-def essence(body: bytes, *, largest: int = limits.PICTURE_BYTES, side: int = limits.PICTURE_SIDE) -> Essence:
+def essence(body: bytes, *, largest: int = limits.IMAGE_BYTES, side: int = limits.IMAGE_SIDE) -> Essence:
     """Return the necessary parts of a file with at most `largest` bytes and `side` pixels in width and height.
 
     Raises:
@@ -80,7 +80,7 @@ def damaged(why: str) -> PictureInvalid:
 
 def _jpeg(body: bytes) -> Essence:
     kept, at, size, exif = [body[:2]], 2, None, False
-    for _ in range(limits.PICTURE_PARTS):
+    for _ in range(limits.IMAGE_PARTS):
         match = MARKER.match(body, at)
         marker = match[1][0] if match else 0
         if match is None or marker in STANDALONE:
@@ -101,28 +101,28 @@ def _jpeg(body: bytes) -> Essence:
         if marker not in METADATA or (is_exif and not exif):
             kept.append(body[begin - 2 : at])
             exif = exif or is_exif  # the first one counts
-    raise damaged(f"its header has more than {limits.PICTURE_PARTS} parts")
+    raise damaged(f"its header has more than {limits.IMAGE_PARTS} parts")
 
 
 def _scans(body: bytes, begin: int) -> bytes:
     """Return the scans from byte `begin` to the image's end. Some phones append a video."""
     at, scans = begin, 0
-    for _ in range(limits.PICTURE_PARTS):
+    for _ in range(limits.IMAGE_PARTS):
         match = MARKER_IN_SCAN.search(body, at)
         if match is None:
             return body[begin:]
-        if match[1][0] == END_OF_PICTURE:
+        if match[1][0] == END_OF_IMAGE:
             return body[begin : match.end()]
         scans += match[1][0] == START_OF_SCAN
-        if scans > limits.PICTURE_SCANS:
-            raise damaged(f"it has more than {limits.PICTURE_SCANS} scans")
+        if scans > limits.IMAGE_SCANS:
+            raise damaged(f"it has more than {limits.IMAGE_SCANS} scans")
         at = match.end() + int.from_bytes(body[match.end() : match.end() + 2])
-    raise damaged(f"its scans have more than {limits.PICTURE_PARTS} parts")
+    raise damaged(f"its scans have more than {limits.IMAGE_PARTS} parts")
 
 
 def _png(body: bytes) -> Essence:
     kept, at, size, exif = [SIGNATURES[PNG]], len(SIGNATURES[PNG]), None, False
-    for _ in range(limits.PICTURE_PARTS):
+    for _ in range(limits.IMAGE_PARTS):
         length, name = int.from_bytes(body[at : at + 4]), body[at + 4 : at + 8]
         end = at + 12 + length
         if end > len(body):
@@ -138,4 +138,4 @@ def _png(body: bytes) -> Essence:
         if name == b"IEND":
             return Essence(PNG, size[0], size[1], b"".join(kept))
         at = end
-    raise damaged(f"it has more than {limits.PICTURE_PARTS} parts")
+    raise damaged(f"it has more than {limits.IMAGE_PARTS} parts")

@@ -5,7 +5,8 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-Float64 = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Float64
+
 #: Boxes that are compared with all others at once: many NumPy calls for one box each take longer.
 BLOCK: Final = 64
 

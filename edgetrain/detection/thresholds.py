@@ -10,8 +10,8 @@ import numpy.typing as npt
 
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.scoring import matches_of
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: Score thresholds that a detector may get.
 THRESHOLDS: Final = tuple(hundredths / 100 for hundredths in range(5, 91))
 #: F1 scores that differ by more than this never count as equal.

@@ -42,9 +42,9 @@ def judge_detector(
     else:
         test = quality.test
         is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
-        pictures = counted(test.pictures, "test image") + TESTED_BY[quality.tested_by]
+        images = counted(test.pictures, "test image") + TESTED_BY[quality.tested_by]
         summary = (
-            f"At the threshold {quality.min_score:g} {result}. That is on {pictures}; {CHOSEN_ON[quality.chosen_on]}."
+            f"At the threshold {quality.min_score:g} {result}. That is on {images}; {CHOSEN_ON[quality.chosen_on]}."
         )
         training = _on_training(quality.training, quality.unmeasured, is_poor=is_poor)
     return Verdict(

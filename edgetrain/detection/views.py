@@ -6,13 +6,12 @@ Mosaics are from Bochkovskiy et al., "YOLOv4" (2020), section 3.4. The same rand
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
-Array = npt.NDArray[Any]
-Float64 = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Array, Float64
+
 #: Left, top, right and bottom, in pixels of a view.
 Region = tuple[int, int, int, int]
 
@@ -110,8 +109,8 @@ class Views:
         return [self._piece(one, region, rng) for one, region in zip(rows, regions, strict=True)]
 
     def _piece(self, row: int, region: Region, rng: np.random.Generator) -> "_Piece":
-        picture, objects = self.pictures[row], self.objects[row]
-        sides = np.array(picture.shape[1::-1], np.float64)
+        image, objects = self.pictures[row], self.objects[row]
+        sides = np.array(image.shape[1::-1], np.float64)
         whole = self.strength.place(rng, sides, region)
         shown = np.concatenate([np.maximum(np.ceil(whole[:2]), region[:2]), np.minimum(whole[2:] // 1, region[2:])])
         window = (shown.reshape(2, 2) - whole[:2]) / (whole[2:] - whole[:2])
@@ -123,7 +122,7 @@ class Views:
         boxes = moved.astype(np.float32)
         left, top, right, bottom = map(int, shown)
         return _Piece(
-            picture,
+            image,
             np.clip(window, 0, 1) * sides,
             (left, top, right, bottom),
             is_flipped,

@@ -19,9 +19,9 @@ from edgetrain.device.frames import Frames
 from edgetrain.device.http import READ_SECONDS
 from edgetrain.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, Picture, Source
 from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid, UsageError
-from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.images import TrustedImage
 from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.refusals import not_taken
+from edgetrain.prediction.refusals import make_wrong_input_error
 
 #: A stream without an image for this many seconds has stalled.
 STALL_SECONDS: Final = 10.0
@@ -67,7 +67,7 @@ class Camera(Source):
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
         """See `Source`. It yields one image at most; if `is_last`, it waits for it."""
         if predictor.interface.takes != "pictures":
-            raise UsageError(f"--camera is given, but {not_taken(predictor.interface, 'images')}")
+            raise UsageError(f"--camera is given, but {make_wrong_input_error(predictor.interface, 'images')}")
         with self._changed:
             self._interface, self._needed_at = predictor.interface, -math.inf
             self._start(is_once=is_last)
@@ -76,17 +76,17 @@ class Camera(Source):
             if is_last:  # a damaged frame may be followed by an intact one
                 self._changed.wait_for(self._has_outcome, STALL_SECONDS)
             self._changed.wait_for(lambda: self._has_outcome() or self._problems, None if is_last else LOOK_SECONDS)
-            picture, self._decoded = self._decoded, None
+            image, self._decoded = self._decoded, None
             problems = [self._problems.popleft() for _ in range(len(self._problems))]
             self.has_ended, began = self._is_drained, self._clock()
-            if picture is not None:
+            if image is not None:
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
         if self._failure is not None:
             raise self._failure
         yield from problems
-        if picture is not None:
-            yield picture
+        if image is not None:
+            yield image
             self._answering_seconds = self._clock() - began
 
     def close(self) -> None:
@@ -140,7 +140,7 @@ class Camera(Source):
                 continue
             with self._changed:
                 self._frames += 1
-                self._newest = Picture(self._name, Photograph(frame), self._frames, time.time())
+                self._newest = Picture(self._name, TrustedImage(frame), self._frames, time.time())
                 self._changed.notify_all()
         return self._frames > before
 
@@ -153,15 +153,15 @@ class Camera(Source):
     # --- the decoding thread
 
     def _decode_all(self) -> None:
-        while (picture := self._take_newest()) is not None and self._interface is not None:
+        while (image := self._take_newest()) is not None and self._interface is not None:
             began = self._clock()
             try:
-                picture.image.example(self._interface)
+                image.image.example(self._interface)
             except PictureInvalid as error:
                 self._report(f"{self._name}: a frame was skipped: {error}")
                 continue
             with self._changed:
-                self._decoded, self._decoding_seconds = picture, self._clock() - began
+                self._decoded, self._decoding_seconds = image, self._clock() - began
                 self._changed.notify_all()
         with self._changed:
             self._is_drained = True
@@ -172,12 +172,12 @@ class Camera(Source):
         with self._changed:
             if not self._wait_until(self._due_at):
                 return None
-            picture, self._newest = self._newest, None
+            image, self._newest = self._newest, None
             now = self._clock()
             # A small delay is made up for, so that the rate is the one asked for.
             self._allowed_at = (self._allowed_at if now - self._allowed_at < self._period else now) + self._period
             self._changed.notify_all()
-            return picture
+            return image
 
     def _due_at(self) -> float:
         if self._decoded is not None:

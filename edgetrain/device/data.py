@@ -215,7 +215,7 @@ class DataFolder:
             return max(1, len(folder.pictures))
         layout = layout_of(folder.path, None, OWNER)
         self._tell(layout.remarks.sentences())
-        return sum(picture.split is not Split.TEST for picture in layout.pictures)
+        return sum(image.split is not Split.TEST for image in layout.pictures)
 
     def _tell(self, notes: Iterable[str]) -> None:
         """Say each note about the data once."""

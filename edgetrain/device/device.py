@@ -21,7 +21,7 @@ from edgetrain.device.queue import Queue, Sighting
 from edgetrain.device.scenes import as_rgb
 from edgetrain.errors import ApiRefused, ApiUnavailable, ModelDiverged, ReleaseRefused, UsageError
 from edgetrain.prediction.answers import Answers
-from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.images import TrustedImage
 from edgetrain.prediction.predictor import Inputs, Predictor
 
 
@@ -102,13 +102,13 @@ class Device:
         self._pictures += len(inputs)
         return Seen(*answer)
 
-    def look(self, file: bytes | Photograph) -> Seen | None:
+    def look(self, file: bytes | TrustedImage) -> Seen | None:
         """Answer an image of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
 
         Raises:
             PictureInvalid: it is not a valid image.
         """
-        image = Photograph(file) if isinstance(file, bytes) else file
+        image = TrustedImage(file) if isinstance(file, bytes) else file
         running, body = self.models.running, image.body
         if running is not None and running.predictor.interface.takes == "pictures":
             image.example(running.predictor.interface)  # so that its faults are not called those of a row
@@ -203,9 +203,9 @@ class Device:
         self._reported, self._reported_at = news, self._clock()
 
     def _send(self) -> None:
-        for path, sighting, picture in self.queue.waiting():
+        for path, sighting, image in self.queue.waiting():
             try:
-                self._api.feedback(sighting, picture)
+                self._api.feedback(sighting, image)
             except ApiRefused as error:  # a retry would be refused too
                 self._say(f"the API rejected the image of {sighting.seen_at}: {error}")
             self.queue.done(path)

@@ -7,7 +7,7 @@ from edgetrain.contracts import Manifest
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.thresholds import lowest_doubtful
-from edgetrain.prediction.answers import Answers, best_scores
+from edgetrain.prediction.answers import Answers, compute_best_scores
 from edgetrain.prediction.predictor import Inputs, Predictor
 from edgetrain.text.option_words import as_flag
 
@@ -41,7 +41,9 @@ class Doubts:
         wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score))
         # A box never suppresses one with a higher score, so these are the detections that `least` gives.
         found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())
-        return replace(wider, detections=found, values=best_scores(found, len(wider.labels))), _below(self.score, wider)
+        return replace(wider, detections=found, values=compute_best_scores(found, len(wider.labels))), _below(
+            self.score, wider
+        )
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:

@@ -16,17 +16,17 @@ from edgetrain.device.growing import JSON_LINES_ENDINGS, GrowingFile
 from edgetrain.device.inputs import LOOK_SECONDS, Input, Instances, Notice, Picture, Source
 from edgetrain.device.lines import instance_of
 from edgetrain.errors import DataFileInvalid, InputInvalid
-from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.images import TrustedImage
 from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import ARRAY_ENDINGS, JSON_ENDINGS, instances_in_file, read_file
+from edgetrain.prediction.reading import ARRAY_ENDINGS, JSON_ENDINGS, read_file, read_json_instances
 from edgetrain.tables import sheets
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.table import Table
 from edgetrain.text.folders import files_below
 
-PICTURE_ENDINGS: Final = frozenset(own_formats())
+IMAGE_ENDINGS: Final = frozenset(own_formats())
 #: The files of a folder that are read. A `.txt` file is more often a description than a table.
-ENDINGS: Final = PICTURE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *sheets.ENDINGS} - {".txt"}
+ENDINGS: Final = IMAGE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *sheets.ENDINGS} - {".txt"}
 BINARY_ENDINGS: Final = frozenset({*ARRAY_ENDINGS, ".xlsx", ".xls", ".xlsm", ".ods", ".parquet"})
 #: Files that are renamed when they are complete.
 UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
@@ -136,12 +136,12 @@ class Files(Source):
         self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
     ) -> Iterator[Input]:
         ending = path.suffix.lower()
-        if ending in PICTURE_ENDINGS:
+        if ending in IMAGE_ENDINGS:
             if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
                 raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
-            yield Picture(name, Photograph(path.read_bytes()))
+            yield Picture(name, TrustedImage(path.read_bytes()))
         elif ending == ".json":
-            for row, instance in enumerate(instances_in_file(path)):
+            for row, instance in enumerate(read_json_instances(path)):
                 yield instance_of(predictor, instance, self._reading, name, "row", row)
         elif ending in JSON_LINES_ENDINGS or (
             ending not in BINARY_ENDINGS and predictor.form is not None and sheets.is_text(path)

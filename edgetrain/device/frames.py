@@ -9,7 +9,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.detection.structure import (
-    END_OF_PICTURE,
+    END_OF_IMAGE,
     JPEG,
     MARKER_IN_SCAN,
     PNG,
@@ -28,7 +28,7 @@ START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.esc
 HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
 START_BYTES: Final = len(SIGNATURES[PNG])
 #: The number of images in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
-PICTURES_IN_FILE: Final = re.compile(
+IMAGES_IN_FILE: Final = re.compile(
     rb"\xff\xe2..MPF\0.{,64}?(?:\x01\xb0\x04\0\x01\0\0\0(.)\0\0\0|\xb0\x01\0\x04\0\0\0\x01\0\0\0(.))", re.DOTALL
 )
 Frame = bytes | PictureInvalid
@@ -101,9 +101,9 @@ class Frames:
 
     def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
         """Yield the error, unless the bytes only began like an image."""
-        was_picture = self._has_size or self._has_header
+        was_image = self._has_size or self._has_header
         self._drop(self._sure)
-        if was_picture:
+        if was_image:
             yield error
 
     def _jpeg(self) -> bool:
@@ -131,7 +131,7 @@ class Frames:
                 self._at += 1
                 continue
             self._sure, self._strays = at, 0
-            if marker == END_OF_PICTURE and self._has_size:
+            if marker == END_OF_IMAGE and self._has_size:
                 self._at += 2
                 return True
             if marker in STANDALONE:
@@ -140,7 +140,7 @@ class Frames:
             self._has_header = self._has_header or HEADER.match(data, at) is not None
             if len(data) < max(end, at + 4):
                 return False
-            if several := PICTURES_IN_FILE.match(data, at, end):
+            if several := IMAGES_IN_FILE.match(data, at, end):
                 self._pictures = ord(several[1] or several[2])
             self._has_size = self._has_size or marker in START_OF_FRAME
             self._at, self._in_scan = end, marker == START_OF_SCAN

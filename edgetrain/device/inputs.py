@@ -5,8 +5,9 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal, Self
 
 from edgetrain.errors import InputInvalid
-from edgetrain.prediction.images import Photograph
-from edgetrain.prediction.predictor import Array, Predictor
+from edgetrain.prediction.images import TrustedImage
+from edgetrain.prediction.predictor import Predictor
+from edgetrain.support.array_types import Array
 from edgetrain.tables.table import Table
 
 STANDARD_INPUT: Final = "-"
@@ -22,7 +23,7 @@ class Picture:
     """
 
     name: str
-    image: Photograph
+    image: TrustedImage
     frame: int | None = None
     time: float | None = None
 

@@ -14,7 +14,7 @@ from edgetrain.device.records import Line, Records
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_instances
-from edgetrain.prediction.refusals import not_taken
+from edgetrain.prediction.refusals import make_wrong_input_error
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.table import Table
 from edgetrain.text.code_pages import decode_known
@@ -38,8 +38,8 @@ def instance_of(
         return InputInvalid(str(error).replace(f"{file}, row ", f"{file}, {unit} ", 1))
     if isinstance(inputs, Table):
         return Instances(file, unit, (number,), reading.applied_to(replace(inputs, unit=unit)))
-    pictures = [one for one in inputs if isinstance(one, bytes)]
-    return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else pictures)
+    images = [one for one in inputs if isinstance(one, bytes)]
+    return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else images)
 
 
 class Lines:
@@ -134,7 +134,7 @@ class Lines:
         elif predictor.form is not None:
             yield from self._records.read(predictor.form, lines, is_last=is_last)
         elif first is not None:
-            yield InputInvalid(f"{self._file}: {not_taken(predictor.interface, 'a table')}")
+            yield InputInvalid(f"{self._file}: {make_wrong_input_error(predictor.interface, 'a table')}")
 
     def _in_code_page(self, predictor: Predictor, lines: list[Line]) -> list[Line]:
         """Decode lines again if they are not UTF-8, or if the user names their encoding."""

@@ -23,7 +23,7 @@ from edgetrain.device.state import State, StateFile, Trial
 from edgetrain.errors import EdgetrainError, InputInvalid, ModelDiverged, ReleaseRefused, SelfTestFailed
 from edgetrain.prediction.answers import Answers
 from edgetrain.prediction.predictor import Inputs, Predictor
-from edgetrain.prediction.refusals import taken_in_words
+from edgetrain.prediction.refusals import name_instances
 from edgetrain.support.memory import usable_memory
 from edgetrain.support.p256 import PublicKey
 
@@ -179,7 +179,7 @@ class Models:
                 return
             self._errors = 0
             self._proofs += instances
-            if self.state.trial is not None and self._proofs >= limits.DEVICE_TRIAL_PICTURES:
+            if self.state.trial is not None and self._proofs >= limits.DEVICE_TRIAL_IMAGES:
                 self._file.remember(self.state.model_copy(update={"trial": None}))
 
     def _erred(self, running: Running, reason: str) -> None:
@@ -189,7 +189,7 @@ class Models:
             self._errors += 1
             if self._errors >= limits.DEVICE_ERRORS_IN_ROW:
                 self._fall_back(
-                    f"{self._errors} {taken_in_words(running.predictor.interface)} in a row failed: {reason}"
+                    f"{self._errors} {name_instances(running.predictor.interface)} in a row failed: {reason}"
                 )
 
     # --- falling back

@@ -12,7 +12,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts import Contract, DeviceModel, FileEntry, Manifest, RolloutOrder, Signed
 from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.errors import ReleaseRefused
-from edgetrain.prediction.versions import needed_files, unusable
+from edgetrain.prediction.versions import explain_unusable, list_needed_files
 from edgetrain.support.p256 import PublicKey, is_signed
 
 Document = TypeVar("Document", bound=Contract)
@@ -82,9 +82,9 @@ def wanted_files(manifest: Manifest) -> tuple[FileEntry, ...]:
     Raises:
         ReleaseRefused: the version cannot be run, is too large, or has an invalid file name.
     """
-    if (why := unusable(manifest, on_devices=True)) is not None:
+    if (why := explain_unusable(manifest, on_devices=True)) is not None:
         raise ReleaseRefused(why)
-    wanted = {*needed_files(manifest), keys.LICENSE_FILE}
+    wanted = {*list_needed_files(manifest), keys.LICENSE_FILE}
     entries = {entry.name: entry for entry in manifest.files if entry.name in wanted}
     if any(Path(name).name != name or name.startswith(".") for name in entries):
         raise ReleaseRefused(f"version {manifest.version} has an invalid file name")

@@ -44,7 +44,7 @@ class Queue:
         folder: Path,
         disk: Disk,
         *,
-        pictures: int = limits.DEVICE_QUEUE_PICTURES,
+        pictures: int = limits.DEVICE_QUEUE_IMAGES,
         size: int = limits.DEVICE_QUEUE_BYTES,
         clock: Callable[[], int] = time.time_ns,
     ) -> None:
@@ -80,7 +80,7 @@ class Queue:
         """Yield the queued images, oldest first, each with its file for `done`. Damaged files are removed."""
         for path in self._waiting():
             try:
-                head, _, picture = path.read_bytes().partition(b"\n")
+                head, _, image = path.read_bytes().partition(b"\n")
                 sighting = Sighting.model_validate(json.loads(head))
             except FileNotFoundError:  # dropped to make room
                 continue
@@ -88,7 +88,7 @@ class Queue:
                 self.dropped += 1
                 self._disk.remove(path)
                 continue
-            yield path, sighting, picture
+            yield path, sighting, image
 
     def done(self, path: Path) -> None:
         """Remove an image that was sent or refused."""

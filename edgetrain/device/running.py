@@ -213,7 +213,7 @@ class Runner:
                 self._say(note)
         found = seen.answers.detections
         moment = datetime.fromtimestamp(arrived or time.time(), UTC).isoformat(timespec="milliseconds")
-        for at, (origin, document) in enumerate(zip(origins, seen.answers.documents(), strict=True)):
+        for at, (origin, document) in enumerate(zip(origins, seen.answers.to_documents(), strict=True)):
             rows = {} if found is None else {"detections": [detection.row() for detection in found[at]]}
             self._tell({**origin, "time": moment, "version": seen.version, **rows, **document})
             self.answered += 1

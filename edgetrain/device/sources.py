@@ -12,18 +12,18 @@ from edgetrain.device.answered import Answered
 from edgetrain.device.cameras import HttpCamera, PipedCamera
 from edgetrain.device.disk import Disk
 from edgetrain.device.feeds import CameraUrl, next_piece
-from edgetrain.device.folders import ENDINGS, PICTURE_ENDINGS, Files
+from edgetrain.device.folders import ENDINGS, IMAGE_ENDINGS, Files
 from edgetrain.device.frames import Frames
 from edgetrain.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, Picture, Source
 from edgetrain.device.lines import Lines
 from edgetrain.errors import InputInvalid, UsageError
-from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.images import TrustedImage
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.tables.reading import Reading
 from edgetrain.text.decoding import decode
 from edgetrain.text.paths import from_home
 
-PICTURE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
+IMAGE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
 #: How a multipart stream begins.
 PART_MARKS: Final = (b"--", b"\r\n--")
 
@@ -35,7 +35,7 @@ class StandardInput(Source):
         self._stream, self._lines, self._frames = stream, Lines(STANDARD_INPUT, reading or Reading()), Frames()
         #: The first bytes, until they show whether they are images or text.
         self._start = b""
-        self._has_pictures: bool | None = None
+        self._has_images: bool | None = None
         self._frame = 0
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
@@ -48,20 +48,20 @@ class StandardInput(Source):
                     return
 
     def _parts(self, predictor: Predictor, piece: bytes) -> Iterator[Input]:
-        if self._has_pictures is None:
+        if self._has_images is None:
             piece = self._start = self._start + piece
             video.refuse_piped(piece, "--input")
-            marks = PICTURE_MARKS + (PART_MARKS if predictor.interface.takes == "pictures" else ())
+            marks = IMAGE_MARKS + (PART_MARKS if predictor.interface.takes == "pictures" else ())
             if not self.has_ended and any(mark.startswith(piece) for mark in marks):
                 return
-            self._has_pictures = piece.startswith(marks)
-        if not self._has_pictures:
+            self._has_images = piece.startswith(marks)
+        if not self._has_images:
             yield from self._lines.read(predictor, piece, is_last=self.has_ended)
             return
         for frame in self._frames.read(piece, is_last=self.has_ended):
             self._frame += 1
             if isinstance(frame, bytes):
-                yield Picture(STANDARD_INPUT, Photograph(frame), self._frame)
+                yield Picture(STANDARD_INPUT, TrustedImage(frame), self._frame)
             else:
                 yield InputInvalid(f"{STANDARD_INPUT}, frame {self._frame}: {frame}")
         if self.has_ended and not self._frame:
@@ -110,7 +110,7 @@ def source_of(
     if path is not None and is_folder:
         answered = Answered(own, path, Disk(), say) if resume else None
         return Files(
-            path, ENDINGS if camera is None else PICTURE_ENDINGS, answered=answered, reading=reading, excluded=excluded
+            path, ENDINGS if camera is None else IMAGE_ENDINGS, answered=answered, reading=reading, excluded=excluded
         )
     if camera is not None:
         return _camera(camera, path, fps, stream)
@@ -130,8 +130,8 @@ def _camera(text: str, path: Path | None, fps: float | None, stream: Callable[[]
         return PipedCamera(stream(), fps)
     if text.lower().startswith(("http://", "https://")):
         return HttpCamera(text, CameraUrl(text).pieces, fps)
-    if path is not None and path.is_file() and path.suffix.lower() in PICTURE_ENDINGS:
-        return Files(path, PICTURE_ENDINGS, pause=LOOK_SECONDS if fps is None else 1 / fps)
+    if path is not None and path.is_file() and path.suffix.lower() in IMAGE_ENDINGS:
+        return Files(path, IMAGE_ENDINGS, pause=LOOK_SECONDS if fps is None else 1 / fps)
     raise UsageError(
         f"--camera is {video.without_password(text)!r}: expected a folder, an image file, the URL of a camera (http...), "
         "or - for standard input"

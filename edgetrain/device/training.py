@@ -45,7 +45,7 @@ from edgetrain.errors import (
     WorkRefused,
 )
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.features import declining
+from edgetrain.federated.protocol.features import find_reason_to_decline
 from edgetrain.owner import layout, rules
 from edgetrain.owner.handing_over import (
     describe_work,
@@ -217,7 +217,7 @@ class Trainer:
 
     def _check(self, ticket: Ticket, terms: SiteTerms) -> None:
         """Raise `TicketDeclined` if the ticket requires what this device lacks, and `WorkRefused` if it lacks what its owner requires."""
-        if (lack := declining(ticket.requires)) is not None:
+        if (lack := find_reason_to_decline(ticket.requires)) is not None:
             raise TicketDeclined(lack)
         if self.terms.home is None:
             rules.check_work(self.terms.policy, terms, ticket, None, ())
@@ -334,7 +334,7 @@ class Trainer:
         files += ticket.files
         self._named = {file.sha256: file for file in files}
         self._files.sweep(files)
-        spec, base = self._turns.program_of(model).spec, weights.views(self._files.read(ticket.weights))
+        spec, base = self._turns.program_of(model).spec, weights.decode_as_views(self._files.read(ticket.weights))
         if ticket.strategy is not None:
             self._files.read(ticket.strategy)
         return spec, base

@@ -11,14 +11,14 @@ from edgetrain.federated import weights
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 
 
-def without_auxiliary(model: Tensors) -> dict[str, npt.NDArray[np.float32]]:
+def drop_auxiliary_tensors(model: Tensors) -> dict[str, npt.NDArray[np.float32]]:
     """Return only the weights of a global model, without the auxiliary tensors of its strategy."""
     return {name: values for name, values in model.items() if AUXILIARY not in name}
 
 
-def first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
+def make_first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
     """Return a run's first global model: the safetensors file `body`, plus zeros for the auxiliary tensors in `exchanged`."""
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in exchanged.weights if AUXILIARY in tensor.name
     }
-    return weights.encode(weights.views(body) | zeros) if zeros else body
+    return weights.encode(weights.decode_as_views(body) | zeros) if zeros else body

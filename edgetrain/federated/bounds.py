@@ -5,34 +5,36 @@ from math import ceil, log2, sqrt
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.contracts import AUXILIARY, NormStatistics, NumberFormat, TaskSpec
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
-from edgetrain.federated.sums.large_numbers import LARGEST_WHOLE, unit_of
+from edgetrain.federated.sums.large_numbers import LARGEST_WHOLE, compute_split_unit
+from edgetrain.support.array_types import Float32
 
 #: Parameters processed at once: enough to amortise the calls, while their float64 block stays in a core's second-level cache.
 BLOCK: Final = 1 << 16
 
-Float32 = npt.NDArray[np.float32]
 
-
-def bound_of(name: str, statistics: Collection[str], number_format: NumberFormat, examples: int) -> float:
+def compute_value_bound(name: str, statistics: Collection[str], number_format: NumberFormat, examples: int) -> float:
     """Return the largest magnitude allowed in the tensor `name` of an update that was trained on this many `examples`.
 
     For weights, this is the run's `max_abs_delta`. `statistics` names the moving means and variances, which have the magnitude of the data.
     They may change by as much as fits into the sums, after weighting by the number of examples.
     """
-    return LARGEST_WHOLE * unit_of(number_format) / examples if name in statistics else number_format.max_abs_delta
+    return (
+        LARGEST_WHOLE * compute_split_unit(number_format) / examples
+        if name in statistics
+        else number_format.max_abs_delta
+    )
 
 
-def kept_by_clients(spec: TaskSpec, norm_statistics: NormStatistics) -> tuple[str, ...]:
+def list_local_statistics(spec: TaskSpec, norm_statistics: NormStatistics) -> tuple[str, ...]:
     """Return the names of the moving means and variances that stay with the clients. An update has zeros for them."""
     return tuple(name for name in spec.statistics if AUXILIARY not in name) if norm_statistics == "local" else ()
 
 
-def check_kept(name: str, part: Float32, *, client: str = "") -> None:
+def check_local_statistic(name: str, part: Float32, *, client: str = "") -> None:
     """Check that `part` is all zeros. It belongs to `name`, a moving mean or variance that must stay with the client.
 
     Raises:
@@ -62,7 +64,7 @@ def check_values(
     Raises:
         UpdateNotFinite, UpdateOutOfBounds: the message contains `name`.
     """
-    if within(part, bound):
+    if is_within_bound(part, bound):
         return
     if not np.isfinite(part).all():
         raise UpdateNotFinite(f"{name} has NaN or an infinite value{advice}", client=client)
@@ -95,7 +97,7 @@ def check_norm(norm: float, bound: float | None, *, client: str = "", advice: st
         )
 
 
-def norm_of(parts: Iterable[Float32]) -> float:
+def compute_norm(parts: Iterable[Float32]) -> float:
     """Return the Euclidean norm of all parts, in the model's order. All but a tensor's last part have a multiple of `BLOCK` elements.
 
     Squares are exact in float64. They are added block by block with NumPy's sum, not with BLAS, whose order depends on the processor.
@@ -110,6 +112,6 @@ def norm_of(parts: Iterable[Float32]) -> float:
     return sqrt(total)
 
 
-def within(part: Float32, bound: float) -> bool:
+def is_within_bound(part: Float32, bound: float) -> bool:
     """Return True if every element is in [-bound, bound]. NaN is not: it propagates through min and max, and fails both comparisons."""
     return part.size == 0 or bool(part.max() <= bound and part.min() >= -bound)

@@ -12,48 +12,52 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.contracts import RunInput
 
-EVENTS_OF_ROUND: Final = 42
-EVENTS_OF_DEVICES: Final = 6
-EVENTS_OF_TILE: Final = 7
-EVENTS_OF_HAND_OVER: Final = 8
-EVENTS_ONCE: Final = 25
+EVENTS_PER_ROUND: Final = 42
+EVENTS_PER_DEVICE_WAIT: Final = 6
+EVENTS_PER_TILE: Final = 7
+EVENTS_PER_HAND_OVER: Final = 8
+EVENTS_PER_RUN: Final = 25
 
 
-def rounds_per_execution(run_input: RunInput) -> int:
+def count_rounds_per_execution(run_input: RunInput) -> int:
     """Return the number of rounds after which a run is handed over to a new execution.
 
     This is the requested number, or fewer if they would use over half of the budget of history events. The other half is for hand-overs.
     """
-    return max(1, min(run_input.rounds_per_execution, limits.HISTORY_BUDGET // 2 // _events_of_round(run_input)))
+    return max(1, min(run_input.rounds_per_execution, limits.HISTORY_BUDGET // 2 // _count_round_events(run_input)))
 
 
 def hands_over_after(run_input: RunInput, round_number: int) -> bool:
     """Return True if a new execution runs the rounds after this one. It depends only on the round's number, so an execution
     that resumes the run hands over after the same rounds.
     """
-    return round_number % rounds_per_execution(run_input) == 0
+    return round_number % count_rounds_per_execution(run_input) == 0
 
 
-def check_length(run_input: RunInput) -> None:
+def check_history_length(run_input: RunInput) -> None:
     """Refuse a run whose first execution would have too many history events. It runs some rounds, then waits for all hand-overs.
 
     Raises:
         ValueError: the message contains what was expected.
     """
-    per_execution = rounds_per_execution(run_input)
+    per_execution = count_rounds_per_execution(run_input)
     hand_overs = -(-run_input.rounds // per_execution) - 1
-    events = EVENTS_ONCE + per_execution * _events_of_round(run_input) + hand_overs * EVENTS_OF_HAND_OVER
+    events = EVENTS_PER_RUN + per_execution * _count_round_events(run_input) + hand_overs * EVENTS_PER_HAND_OVER
     if events > limits.HISTORY_BUDGET:
         raise ValueError(
-            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: {_tiles(run_input)}, "
+            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: {_count_tiles(run_input)}, "
             f"rounds in an execution: {per_execution}): expected at most {limits.HISTORY_BUDGET}; choose fewer rounds, a larger "
             "updates_per_tile or a larger rounds_per_execution"
         )
 
 
-def _tiles(run_input: RunInput) -> int:
+def _count_tiles(run_input: RunInput) -> int:
     return -(-run_input.clients_per_round // run_input.updates_per_tile)
 
 
-def _events_of_round(run_input: RunInput) -> int:
-    return EVENTS_OF_ROUND + EVENTS_OF_TILE * _tiles(run_input) + (EVENTS_OF_DEVICES if run_input.devices else 0)
+def _count_round_events(run_input: RunInput) -> int:
+    return (
+        EVENTS_PER_ROUND
+        + EVENTS_PER_TILE * _count_tiles(run_input)
+        + (EVENTS_PER_DEVICE_WAIT if run_input.devices else 0)
+    )

@@ -25,10 +25,10 @@ from edgetrain.errors import (
 
 LENGTH_BYTES: Final = 8
 #: Bytes of the first read: most headers end before.
-FIRST_BYTES: Final = 4096
+FIRST_READ_BYTES: Final = 4096
 METADATA: Final = "__metadata__"
 #: safetensors' names of the dtypes that our models and data sets may have, and of those that are recognised in order to refuse them.
-BYTES_OF: Final = {
+DTYPE_BYTES: Final = {
     "BOOL": 1, "U8": 1, "I8": 1, "U16": 2, "I16": 2, "F16": 2, "BF16": 2,
     "U32": 4, "I32": 4, "F32": 4, "U64": 8, "I64": 8, "F64": 8, "C64": 8,
     "F8_E4M3": 1, "F8_E5M2": 1, "F8_E8M0": 1,
@@ -104,7 +104,7 @@ def read_header(source: ByteSource, *, client: str = "") -> Header:
     """
     if source.size < LENGTH_BYTES:
         raise UpdateTruncated(f"{source.size} bytes: expected at least {LENGTH_BYTES}", client=client)
-    start = bytearray(min(FIRST_BYTES, source.size))
+    start = bytearray(min(FIRST_READ_BYTES, source.size))
     source.read_into(0, memoryview(start))
     length = int.from_bytes(start[:LENGTH_BYTES], "little")
     if length > limits.SAFETENSORS_HEADER_BYTES:
@@ -118,7 +118,7 @@ def read_header(source: ByteSource, *, client: str = "") -> Header:
         rest = bytearray(end - len(start))
         source.read_into(len(start), memoryview(rest))
         start += rest
-    return _parsed(bytes(start[LENGTH_BYTES:end]), end, source.size, client)
+    return _parse_header(bytes(start[LENGTH_BYTES:end]), end, source.size, client)
 
 
 def check_tensors(header: Header, expected: Sequence[TensorSpec], *, client: str = "") -> None:
@@ -155,17 +155,17 @@ def check_metadata(header: Header, expected: Mapping[str, str], *, client: str =
         raise kind(f"the update says {name} {claimed!r}: expected {value!r}", client=client)
 
 
-def _parsed(text: bytes, data_begin: int, size: int, client: str) -> Header:
+def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Header:
     """Parse a header's JSON, and check that its tensors fill the file from byte `data_begin` to `size` without gaps."""
     try:
         if text[:1] != b"{":
             raise ValueError("it does not start with {")
-        document = json.loads(text.decode(), object_pairs_hook=_no_duplicates, parse_constant=_no_constant)
-        metadata = _metadata(document.pop(METADATA, {}))
+        document = json.loads(text.decode(), object_pairs_hook=_parse_json_object, parse_constant=_refuse_json_constant)
+        metadata = _parse_metadata(document.pop(METADATA, {}))
         if len(document) > limits.MAX_TENSORS:
             raise ValueError(f"{len(document)} tensors: expected at most {limits.MAX_TENSORS}")
         tensors = sorted(
-            (_layout(name, entry, data_begin) for name, entry in document.items()), key=lambda t: (t.begin, t.end)
+            (_parse_layout(name, entry, data_begin) for name, entry in document.items()), key=lambda t: (t.begin, t.end)
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
         raise UpdateMalformed(f"the header cannot be read: {str(error)[:200]}", client=client) from error
@@ -179,7 +179,7 @@ def _parsed(text: bytes, data_begin: int, size: int, client: str) -> Header:
     return Header(tuple(tensors), metadata)
 
 
-def _layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
+def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
     dtype, shape, (begin, end) = entry["dtype"], entry["shape"], entry["data_offsets"]
     if len(shape) > limits.MAX_DIMENSIONS:  # their product would be an unbounded number
         raise ValueError(f"{name[:100]}: {len(shape)} dimensions, expected at most {limits.MAX_DIMENSIONS}")
@@ -188,18 +188,18 @@ def _layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
         raise ValueError(f"{name[:100]}: invalid dtype, shape or offsets")
     if set(entry) != {"dtype", "shape", "data_offsets"}:
         raise ValueError(f"{name[:100]}: expected only dtype, shape and data_offsets")
-    if end - begin != prod(shape) * BYTES_OF[dtype]:
+    if end - begin != prod(shape) * DTYPE_BYTES[dtype]:
         raise ValueError(f"{name[:100]}: {end - begin} bytes do not match {dtype} {shape}")
     return TensorLayout(name, dtype, tuple(shape), data_begin + begin, data_begin + end)
 
 
-def _metadata(document: Any) -> dict[str, str]:
+def _parse_metadata(document: Any) -> dict[str, str]:
     if not isinstance(document, dict) or not all(isinstance(value, str) for value in document.values()):
         raise ValueError("the metadata are not an object of strings")
     return document
 
 
-def _no_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _parse_json_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Return a JSON object's pairs as a dict. Refuse duplicate names, and strings that UTF-8 cannot encode."""
     document = dict(pairs)
     if len(document) != len(pairs):
@@ -211,5 +211,5 @@ def _no_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return document
 
 
-def _no_constant(name: str) -> Any:
+def _refuse_json_constant(name: str) -> Any:
     raise ValueError(f"{name} is not JSON")

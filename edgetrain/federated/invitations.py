@@ -16,24 +16,24 @@ from edgetrain import limits
 from edgetrain.contracts import Availability, OpenRound, RunInput, TicketRow
 
 #: A device that is not charging does not train below this battery level.
-LEAST_BATTERY: Final = 0.3
+MIN_BATTERY: Final = 0.3
 Reason = Literal["power", "network", "idle"]
 #: The head start of the clients that were drawn: this many check-in intervals, and at most this many seconds.
-DRAWN_PAUSES: Final = 2
-DRAWN_SECONDS: Final = 10
+HEAD_START_INTERVALS: Final = 2
+MAX_HEAD_START_SECONDS: Final = 10
 #: A ticket frees its seat after this silence. It can be short, because the update of a client that comes back still counts.
 SILENT_SECONDS: Final = 1.5 * limits.HEARTBEAT_SECONDS
 #: A sweep reads all tickets of a round. The shortest time between two sweeps, and the average number of tickets read per second.
 SWEEP_SECONDS: Final = 2
-SWEPT_A_SECOND: Final = 300
+SWEPT_TICKETS_PER_SECOND: Final = 300
 
 
-def seats(run_input: RunInput) -> int:
+def count_seats(run_input: RunInput) -> int:
     """Return how many tickets a round gives out at once: `over_select` times the number of devices wanted, because some drop out."""
     return math.ceil(run_input.devices * run_input.over_select)
 
 
-def share_of(wanted: int, available: int) -> float:
+def compute_invited_share(wanted: int, available: int) -> float:
     """Return the share of the available clients that may join at once, so that about `wanted` do."""
     return min(1.0, wanted / available) if available else 1.0
 
@@ -45,7 +45,7 @@ def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool
     are switched off: a round that waited only for them would get no update, and give up after half of its time. `pause` is the
     time between two requests of a client. In a large fleet only a part of the clients asks in time, so more of them are drawn.
     """
-    head_start = min(DRAWN_PAUSES * pause, DRAWN_SECONDS, (opened.deadline - opened.opened_at) / 4)
+    head_start = min(HEAD_START_INTERVALS * pause, MAX_HEAD_START_SECONDS, (opened.deadline - opened.opened_at) / 4)
     if now >= opened.opened_at + head_start:
         return True
     digest = hashlib.sha256(f"{opened.seed}/{opened.run_id}/{opened.round}/{client}".encode()).digest()
@@ -64,20 +64,20 @@ def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float
     return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in own)
 
 
-def sweep_interval(opened: OpenRound) -> float:
+def compute_sweep_interval(opened: OpenRound) -> float:
     """Return the seconds between two counts of a full round's free seats."""
-    return max(SWEEP_SECONDS, opened.seats / SWEPT_A_SECOND)
+    return max(SWEEP_SECONDS, opened.seats / SWEPT_TICKETS_PER_SECOND)
 
 
-def ticket_id(opened: OpenRound, client: str) -> str:
+def derive_ticket_id(opened: OpenRound, client: str) -> str:
     """Return the client's ticket for this round. It is the same at every request, and cannot be guessed."""
     digest = hmac.digest(opened.secret.encode(), client.encode(), "sha256")
     return base64.urlsafe_b64encode(digest).rstrip(b"=").decode()
 
 
-def waits_for(availability: Availability) -> Reason | None:
+def find_reason_to_wait(availability: Availability) -> Reason | None:
     """Return what keeps a client from training now (low battery, a metered network, or a machine in use), or None."""
-    if availability.battery is not None and availability.battery < LEAST_BATTERY and not availability.charging:
+    if availability.battery is not None and availability.battery < MIN_BATTERY and not availability.charging:
         return "power"
     if availability.unmetered is False:
         return "network"

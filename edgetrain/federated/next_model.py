@@ -13,12 +13,17 @@ from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource, check_tensors, read_header
 from edgetrain.federated.strategies import FedAvg, State, Strategy, Sums, state_names
 from edgetrain.federated.strategies.base import WithAuxiliary, takes_whole_tensors
-from edgetrain.federated.sums.combining import Ranges
-from edgetrain.federated.sums.large_numbers import count_of, joined, places, spans, steps_of_unit
-from edgetrain.federated.weights import CHUNK, ParameterReader, chunks, header_bytes
+from edgetrain.federated.sums.combining import ConcatenatedSource
+from edgetrain.federated.sums.large_numbers import (
+    count_steps_per_unit,
+    count_wanted_parameters,
+    join_rests_and_wholes,
+    locate_tensors,
+    locate_wanted_tensors,
+)
+from edgetrain.federated.weights import CHUNK, ParameterReader, encode_header, split_into_chunks
+from edgetrain.support.array_types import Float32, Int64
 
-Float32 = npt.NDArray[np.float32]
-Int64 = npt.NDArray[np.int64]
 #: Statistics are averaged, whatever the run's strategy is.
 PLAIN_MEAN: Final = FedAvg(server_learning_rate=1.0)
 
@@ -63,12 +68,12 @@ def make_next_model(
             match the strategy's.
     """
     parameters = sum(spec.size for spec in specs)
-    partials, dtype = ([Ranges(partials)], "<f8") if ranges else (partials, "<i8")
+    partials, dtype = ([ConcatenatedSource(partials)], "<f8") if ranges else (partials, "<i8")
     divisor, fraction_bits = (1, 0) if ranges else (weight, number_format.fraction_bits)
-    parts, block_size = _parts(specs, strategy)
+    parts, block_size = _plan_chunks(specs, strategy)
     longest = max((stop - start for start, stop in parts), default=0)
     state_arrays = StateArrays(strategy, parameters, longest, state, write_state or {})
-    wholes = np.zeros(count_of(specs, statistics), np.int64)
+    wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
     sizes = {8 * parameters, 8 * (parameters + len(wholes))}  # partial sums of earlier versions have no wholes
     if weight <= 0 or not partials or any(partial.size not in sizes for partial in partials):
         raise ValueError(f"expected partial sums of {max(sizes)} bytes and a positive weight, not {weight}")
@@ -80,7 +85,7 @@ def make_next_model(
     header = read_header(base)
     check_tensors(header, specs)
     reader = ParameterReader(base, header, specs)
-    write(header_bytes(specs))
+    write(encode_header(specs))
     params = np.empty(longest, np.float32)
     total, addend = (np.empty(len(params), dtype) for _ in range(2))
     # The position of each statistic's first number among the wholes, minus its position among all parameters.
@@ -88,7 +93,7 @@ def make_next_model(
         name: among_wholes.start - place.start
         for name, (place, among_wholes) in zip(
             (spec.name for spec in specs if spec.name in statistics and spec.size),
-            places(specs, statistics, 0, parameters),
+            locate_wanted_tensors(specs, statistics, 0, parameters),
             strict=True,
         )
     }
@@ -101,10 +106,13 @@ def make_next_model(
     @cache
     def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
         name = group + AUXILIARY + ONLY
-        place, shape = dict(spans(specs, 0, parameters))[name], next(spec.shape for spec in specs if spec.name == name)
+        place, shape = (
+            dict(locate_tensors(specs, 0, parameters))[name],
+            next(spec.shape for spec in specs if spec.name == name),
+        )
         rests = np.empty(place.stop - place.start, dtype)
-        _add(partials, place.start, rests, np.empty_like(rests))
-        exact = joined(rests, get_wholes(name, place.start, len(rests)), number_format)
+        _add_partial_sums(partials, place.start, rests, np.empty_like(rests))
+        exact = join_rests_and_wholes(rests, get_wholes(name, place.start, len(rests)), number_format)
         return Sums(exact, divisor, fraction_bits).mean().reshape(shape)
 
     def make_sums(name: str, values: npt.NDArray[Any]) -> Sums:
@@ -113,19 +121,21 @@ def make_next_model(
     for start, stop in parts:
         count = stop - start
         reader.read(start, params[:count])
-        _add(partials, start, total[:count], addend[:count])
+        _add_partial_sums(partials, start, total[:count], addend[:count])
         state_arrays.read(start, params[:count])
-        for name, span in spans(specs, start, stop):
+        for name, span in locate_tensors(specs, start, stop):
             for low in range(span.start, span.stop, block_size):
                 block, averaged = slice(low, min(low + block_size, span.stop)), None
                 if name in shifts:
                     block_wholes = get_wholes(name, start + low, block.stop - low)
-                    averaged = _averaged(
-                        strategy, params[block], make_sums(name, joined(total[block], block_wholes, number_format))
+                    averaged = _average_statistic(
+                        strategy,
+                        params[block],
+                        make_sums(name, join_rests_and_wholes(total[block], block_wholes, number_format)),
                     )
-                    total[block] += block_wholes * steps_of_unit(number_format)  # the source of the state
+                    total[block] += block_wholes * count_steps_per_unit(number_format)  # the source of the state
                 next_params, next_state = strategy.apply(
-                    params[block], state_arrays.block(block), make_sums(name, total[block])
+                    params[block], state_arrays.get_block(block), make_sums(name, total[block])
                 )
                 state_arrays.replace(block, next_state)
                 params[block] = next_params if averaged is None else averaged
@@ -133,15 +143,17 @@ def make_next_model(
         state_arrays.write(count)
 
 
-def _parts(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
+def _plan_chunks(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
     """Return the ranges of parameters to load at once, and the largest number of parameters that the strategy gets in one call."""
     sizes = [spec.size for spec in specs if spec.size]
     if takes_whole_tensors(strategy):
         return list(pairwise(accumulate(sizes, initial=0))), max(sizes, default=1)
-    return list(chunks(sum(sizes), CHUNK)), BLOCK
+    return list(split_into_chunks(sum(sizes), CHUNK)), BLOCK
 
 
-def _add(partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], addend: npt.NDArray[Any]) -> None:
+def _add_partial_sums(
+    partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], addend: npt.NDArray[Any]
+) -> None:
     """Fill `total` with the sum of the partial sums from parameter `start` on. `addend` is scratch space of the same length."""
     for number, partial in enumerate(partials):
         partial.read_into(8 * start, (addend if number else total).data.cast("B"))
@@ -149,7 +161,7 @@ def _add(partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], ad
             total += addend
 
 
-def _averaged(strategy: Strategy, values: Float32, sums: Sums) -> Float32:
+def _average_statistic(strategy: Strategy, values: Float32, sums: Sums) -> Float32:
     """Return the next values of a moving mean or variance, or of an auxiliary tensor: by the plain mean, or by `apply_further`."""
     if AUXILIARY in sums.tensor and isinstance(strategy, WithAuxiliary):
         return strategy.apply_further(values.copy(), sums)
@@ -190,7 +202,7 @@ class StateArrays:
             for name, source in self._sources.items():
                 source.read_into(8 * start, self._arrays[name][: len(params)].data.cast("B"))
 
-    def block(self, block: slice) -> State:
+    def get_block(self, block: slice) -> State:
         """Return the state of a part of the chunk."""
         return {name: array[block] for name, array in self._arrays.items()}
 

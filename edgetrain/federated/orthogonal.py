@@ -14,9 +14,8 @@ from math import prod, sqrt
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
-Float64 = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Float64
 
 #: a, b and c, and the number of iterations.
 COEFFICIENTS: Final = (3.4445, -4.775, 2.0315)
@@ -24,7 +23,7 @@ ITERATIONS: Final = 4
 #: The root mean square of a step with exactly equal singular values, relative to the learning rate: about that of Adam's steps.
 STEP_SIZE: Final = 0.3
 #: A matrix with fewer rows or columns is left to Adam, like biases and depthwise kernels.
-LEAST_SIDE: Final = 16
+MIN_SIDE: Final = 16
 #: The factors of a product are multiples of 1 / GRID, and their rows have norms below 4. So float64 has every partial sum exactly, in
 #: whichever order a library adds.
 GRID: Final = 2.0**24
@@ -32,28 +31,28 @@ GRID: Final = 2.0**24
 NORM_GRID: Final = 2.0**16
 
 
-def matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
+def get_matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
     """Return the rows and columns of a weight that Muon trains, or None for one that Adam trains."""
     sides = (prod(shape[:-1]), shape[-1]) if shape else (1, 1)
-    return sides if min(sides) >= LEAST_SIDE else None
+    return sides if min(sides) >= MIN_SIDE else None
 
 
-def direction(momentum: Float64) -> Float64:
+def orthogonalise_momentum(momentum: Float64) -> Float64:
     """Return Muon's step at the learning rate 1, by Newton-Schulz iterations on `momentum`. Every machine gets the same bits."""
     if len(momentum) > momentum.shape[1]:
-        return direction(momentum.T).T
+        return orthogonalise_momentum(momentum.T).T
     highest = float(np.abs(momentum).max())
     if not highest:
         return np.zeros(momentum.shape)
     x = momentum / highest
     whole = np.ceil(np.abs(x) * NORM_GRID).astype(np.int64)
-    x = _on_grid(x * (NORM_GRID / sqrt(int((whole * whole).sum()))))
+    x = _round_to_grid(x * (NORM_GRID / sqrt(int((whole * whole).sum()))))
     a, b, c = COEFFICIENTS
     for _ in range(ITERATIONS):
-        square = _on_grid(x @ x.T)
-        x = _on_grid(a * x + _on_grid(b * square + c * (square @ square)) @ x)
+        square = _round_to_grid(x @ x.T)
+        x = _round_to_grid(a * x + _round_to_grid(b * square + c * (square @ square)) @ x)
     return x * (STEP_SIZE * sqrt(x.shape[1]))
 
 
-def _on_grid(values: Float64) -> Float64:
+def _round_to_grid(values: Float64) -> Float64:
     return np.rint(values * GRID) / GRID + 0.0  # without negative zeros

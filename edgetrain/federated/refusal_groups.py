@@ -7,7 +7,7 @@ from typing import Final, Protocol
 from edgetrain.errors import TrainingFailed
 
 #: Number of clients that a message names.
-NAMED: Final = 3
+MAX_NAMED_CLIENTS: Final = 3
 
 
 class Refused(Protocol):
@@ -39,11 +39,11 @@ class Cause:
     @property
     def names(self) -> str:
         """Return the names of the first clients, and the number of the others."""
-        more = len(self.clients) - NAMED
-        return ", ".join(self.clients[:NAMED]) + (f" and {more:,} more" if more > 0 else "")
+        more = len(self.clients) - MAX_NAMED_CLIENTS
+        return ", ".join(self.clients[:MAX_NAMED_CLIENTS]) + (f" and {more:,} more" if more > 0 else "")
 
 
-def causes_of(refused: Iterable[Refused]) -> list[Cause]:
+def group_by_cause(refused: Iterable[Refused]) -> list[Cause]:
     """Group refusals by their cause, the most frequent first."""
     groups: dict[tuple[str, str], list[Refused]] = {}
     for refusal in refused:

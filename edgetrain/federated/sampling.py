@@ -8,7 +8,9 @@ from collections.abc import Collection, Sequence
 from edgetrain.contracts import ClientBatch, ClientData, Tile
 
 
-def select(clients: Sequence[ClientData], count: int, seed: int, round_number: int) -> tuple[ClientData, ...]:
+def select_uniform_sample(
+    clients: Sequence[ClientData], count: int, seed: int, round_number: int
+) -> tuple[ClientData, ...]:
     """Return a uniform sample of `count` clients without replacement, sorted by id.
 
     Each client's draw is the SHA-256 of "seed/round/client"; the smallest draws are selected. So the sample depends on
@@ -26,7 +28,7 @@ def select(clients: Sequence[ClientData], count: int, seed: int, round_number: i
     return tuple(sorted(heapq.nsmallest(count, clients, key=hash_client), key=lambda client: client.client))
 
 
-def draw(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
+def draw_poisson_sample(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
     """Return a Poisson sample, sorted by id: each client is drawn independently, with the probability `expected` / len(clients).
 
     The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Who was drawn cannot be found
@@ -40,7 +42,7 @@ def draw(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[Cli
     return tuple(sorted(chosen, key=lambda client: client.client))
 
 
-def named(clients: Sequence[ClientData], names: Collection[str]) -> tuple[ClientData, ...]:
+def select_by_name(clients: Sequence[ClientData], names: Collection[str]) -> tuple[ClientData, ...]:
     """Return the clients with these names, sorted by id.
 
     Raises:
@@ -51,7 +53,7 @@ def named(clients: Sequence[ClientData], names: Collection[str]) -> tuple[Client
     return tuple(sorted((client for client in clients if client.client in names), key=lambda client: client.client))
 
 
-def batch(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...]:
+def assign_to_batches(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...]:
     """Return at most `batches` batches with similar numbers of examples: each client, the largest first, joins the lightest batch.
 
     (Graham 1969, "Bounds on multiprocessing timing anomalies": the longest batch is at most 4/3 of the best one.)
@@ -65,7 +67,7 @@ def batch(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...
     return tuple(ClientBatch(index=index, clients=tuple(names)) for index, names in enumerate(members))
 
 
-def tiles(updates: int, updates_per_tile: int) -> tuple[Tile, ...]:
+def split_into_tiles(updates: int, updates_per_tile: int) -> tuple[Tile, ...]:
     """Split updates 0..`updates` into ranges of at most `updates_per_tile`."""
     starts = range(0, updates, updates_per_tile)
     return tuple(

@@ -21,14 +21,14 @@ from math import cos, pi
 from edgetrain.contracts import Cohort, RunRecord, Schedule
 
 
-def factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
+def compute_rate_factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
     """Return what the schedule multiplies a learning rate by in round `round_number` of `rounds`; 1 without a schedule."""
     if schedule is None:
         return 1.0
-    return min(1.0, round_number / (schedule.warm_up or 1)) * _decay(schedule, round_number, rounds)
+    return min(1.0, round_number / (schedule.warm_up or 1)) * _compute_decay(schedule, round_number, rounds)
 
 
-def _decay(schedule: Schedule, round_number: int, rounds: int) -> float:
+def _compute_decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     done = min(round_number - 1, rounds)
     final, gamma, every = schedule.final or 0.0, schedule.gamma or 1.0, schedule.every or 1
     if schedule.name == "cosine":
@@ -36,17 +36,17 @@ def _decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     return float(gamma ** (done // every))
 
 
-def scheduled(rate: float, schedule: Schedule | None, round_number: int, rounds: int) -> float | None:
+def compute_scheduled_rate(rate: float, schedule: Schedule | None, round_number: int, rounds: int) -> float | None:
     """Return the learning rate in round `round_number` of `rounds`, given the base `rate`, or None without a schedule."""
-    return None if schedule is None else rate * factor(schedule, round_number, rounds)
+    return None if schedule is None else rate * compute_rate_factor(schedule, round_number, rounds)
 
 
-def client_rate(run: RunRecord, cohort: Cohort) -> float:
+def get_client_rate(run: RunRecord, cohort: Cohort) -> float:
     """Return the clients' learning rate in the cohort's round."""
     return run.client.learning_rate if cohort.client_learning_rate is None else cohort.client_learning_rate
 
 
-def server_rate(run: RunRecord, cohort: Cohort) -> float:
+def get_server_rate(run: RunRecord, cohort: Cohort) -> float:
     """Return the server's learning rate in the cohort's round."""
     rate = cohort.server_learning_rate
     return run.input.strategy.server_learning_rate if rate is None else rate

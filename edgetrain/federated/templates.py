@@ -16,7 +16,7 @@ from edgetrain.errors import ProgramInvalid
 LITTLE_ENDIAN: Final = np.dtype("<f4")
 
 
-def frozen_with(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
+def fill_template(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
     """Insert `weights` into a template (a .tflite file with its weights cut out), and return the file. Equal arguments give equal bytes.
 
     Raises:
@@ -45,7 +45,7 @@ def frozen_with(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArr
     return b"".join([*pieces, rest])
 
 
-def refrozen(frozen: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
+def replace_weights(frozen: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
     """Return a copy of `frozen`, a .tflite file from `fill_template`, with other weights."""
     model = bytearray(frozen)
     for place in spec.frozen:

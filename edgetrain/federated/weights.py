@@ -13,7 +13,7 @@ import safetensors.numpy
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import DataInvalid, UpdateRefused
 from edgetrain.federated.headers import (
-    BYTES_OF,
+    DTYPE_BYTES,
     LENGTH_BYTES,
     METADATA,
     SAFETENSORS_NAME,
@@ -31,13 +31,13 @@ DTYPES: Final = {short: np.dtype(name).newbyteorder("<") for name, short in SAFE
 # --- writing -----------------------------------------------------------------------------------------------
 
 
-def header_bytes(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None = None) -> bytes:
+def encode_header(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None = None) -> bytes:
     """Return the header of a file that holds `specs` in this order. Equal arguments give equal bytes."""
     header: dict[str, Any] = {METADATA: dict(sorted(metadata.items()))} if metadata else {}
     offset = 0
     for spec in specs:
         dtype = SAFETENSORS_NAME[spec.dtype]
-        end = offset + spec.size * BYTES_OF[dtype]
+        end = offset + spec.size * DTYPE_BYTES[dtype]
         header[spec.name] = {"dtype": dtype, "shape": list(spec.shape), "data_offsets": [offset, end]}
         offset = end
     text = json.dumps(header, separators=(",", ":")).encode()
@@ -45,25 +45,25 @@ def header_bytes(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None
     return len(text).to_bytes(LENGTH_BYTES, "little") + text
 
 
-def buffers(
+def encode_as_buffers(
     tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None
 ) -> list[bytes | memoryview]:
     """Return the parts of a safetensors file that holds `tensors` in their own order. They share the tensors' memory."""
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
-    specs = [_spec_of(name, array.shape, array.dtype) for name, array in arrays.items()]
+    specs = [_make_tensor_spec(name, array.shape, array.dtype) for name, array in arrays.items()]
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
-    return [header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)]
+    return [encode_header(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)]
 
 
 @lru_cache(maxsize=4096)
-def _spec_of(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorSpec:
+def _make_tensor_spec(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorSpec:
     """Describe a tensor. All updates of a run have the same ones, so each is validated once."""
     return TensorSpec(name=name, shape=shape, dtype=dtype.name)
 
 
 def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:
     """Return a safetensors file that holds `tensors` in their own order."""
-    return b"".join(buffers(tensors, metadata))
+    return b"".join(encode_as_buffers(tensors, metadata))
 
 
 def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
@@ -73,7 +73,7 @@ def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
     return {name: tensors[name] for name in json.loads(body[LENGTH_BYTES:end]) if name != METADATA}
 
 
-def views(body: bytes) -> dict[str, npt.NDArray[Any]]:
+def decode_as_views(body: bytes) -> dict[str, npt.NDArray[Any]]:
     """Return a safetensors file's tensors as read-only arrays. They share the memory of `body`, unless they are misaligned in it.
 
     Raises:
@@ -93,7 +93,7 @@ def views(body: bytes) -> dict[str, npt.NDArray[Any]]:
     return found
 
 
-def update_metadata(
+def make_update_metadata(
     *, run_id: str, round_number: int, client: str, base_sha256: str, num_examples: int
 ) -> dict[str, str]:
     """Return the safetensors metadata that tie an update to its run, round, client, global model and number of examples."""
@@ -139,6 +139,6 @@ class ParameterReader:
                 self.source.read_into(offset + 4 * (low - first), view[4 * (low - start) : 4 * (high - start)])
 
 
-def chunks(parameters: int, size: int = CHUNK) -> Iterator[tuple[int, int]]:
+def split_into_chunks(parameters: int, size: int = CHUNK) -> Iterator[tuple[int, int]]:
     """Yield (start, stop) of consecutive chunks of at most `size` that cover this many `parameters`."""
     return ((start, min(start + size, parameters)) for start in range(0, parameters, size))

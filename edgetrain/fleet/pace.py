@@ -21,7 +21,7 @@ MODELS, UNPACED = "/models", "/unpaced"
 #: The group for all tasks without a program, so that a caller cannot create groups by inventing names.
 UNKNOWN_TASK: Final = "/unknown"
 #: Rows that the large groups share, and the least that each of them gets.
-SAMPLE, LEAST_SAMPLE = 400, 100
+SAMPLE, MIN_SAMPLE = 400, 100
 #: The pace allows for a group that is larger than its estimate by this many standard deviations.
 DEVIATIONS: Final = 3
 #: Unpaced requests are counted over this time, and at most this fraction of them is recorded.
@@ -29,7 +29,7 @@ UNPACED_SECONDS, UNPACED_SAMPLING = 300, 0.05
 #: An earlier device that polls at the default interval adds a report to every tenth poll.
 UNPACED_WEIGHT: Final = 1 + limits.DEVICE_POLL_SECONDS / limits.DEVICE_REPORT_SECONDS
 #: Requests a second that are left to the other clients, however many unpaced requests there are.
-LEAST_RATE: Final = limits.CHECK_INS_A_SECOND / 5
+MIN_RATE: Final = limits.CHECK_INS_A_SECOND / 5
 #: A client counts for this long after it was due. Its row is renewed if less than the second time would be left.
 COUNTED_SECONDS, RENEWED_SECONDS = 600, 120
 
@@ -136,8 +136,8 @@ class Census:
         return Poller(group=UNPACED, client=request, draw=draw, sampling=sampling, every=every, until=until)
 
     def _sampling(self, name: str) -> float:
-        large = sum(group.size > LEAST_SAMPLE for group in self._groups.values())
-        rows = max(SAMPLE / max(large, 1), LEAST_SAMPLE)
+        large = sum(group.size > MIN_SAMPLE for group in self._groups.values())
+        rows = max(SAMPLE / max(large, 1), MIN_SAMPLE)
         return rows / max(self.group(name).size, rows)
 
     def _share(self) -> float:
@@ -145,7 +145,7 @@ class Census:
 
         A task's clients want one request a second also between runs, because the other groups could not slow down in time for a run.
         """
-        left = max(limits.CHECK_INS_A_SECOND - self.group(UNPACED).rate(), LEAST_RATE)
+        left = max(limits.CHECK_INS_A_SECOND - self.group(UNPACED).rate(), MIN_RATE)
         wanted = sorted(group.rate() for name, group in self._groups.items() if name != UNPACED)
         for served, rate in enumerate(wanted):
             if rate > (part := left / (len(wanted) - served)):

@@ -23,7 +23,7 @@ from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
 from edgetrain.contracts.quality import RunQuality
 from edgetrain.contracts.records import is_remote
 from edgetrain.errors import ObjectNotFound
-from edgetrain.federated.schedules import client_rate, server_rate
+from edgetrain.federated.schedules import get_client_rate, get_server_rate
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from edgetrain.judging.evaluations import describe_run_evaluation
@@ -154,8 +154,8 @@ def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: 
         **vars(finished.summary),
         clients=len(cohort.clients) + (sealed.tickets if sealed else 0),
         accepted=len(closed.updates),
-        client_rate=client_rate(record, cohort),
-        server_rate=server_rate(record, cohort),
+        client_rate=get_client_rate(record, cohort),
+        server_rate=get_server_rate(record, cohort),
         tiles=len(sealed.tiles) if sealed else 1,
         state_arrays=len(closed.state),
         client_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values()),

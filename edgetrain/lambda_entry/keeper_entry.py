@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
-from edgetrain.contracts import FEWEST_MASKED, KeeperQuestion, KeyQuestion, SeedsQuestion
+from edgetrain.contracts import MIN_MASKED, KeeperQuestion, KeyQuestion, SeedsQuestion
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.masking.keeper import Keeper
 from edgetrain.lambda_entry.lambda_runtime import PATIENT, Handler, Telemetry, client, named
@@ -24,7 +24,7 @@ def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[],
     """Return the keeper with its key from KMS and its table. If a name is missing, the cold start fails."""
     table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
     rows, kms = TableRows(client("dynamodb", PATIENT), table), client("kms", PATIENT)
-    fewest = int(environment.get("KEEPER_MIN_CLIENTS", FEWEST_MASKED))
+    fewest = int(environment.get("KEEPER_MIN_CLIENTS", MIN_MASKED))
 
     @cache
     def keeper() -> Keeper:

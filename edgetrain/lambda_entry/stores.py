@@ -18,7 +18,7 @@ from edgetrain.api.runs.watched_rounds import WatchedRounds
 from edgetrain.lambda_entry.lambda_runtime import PROMPT, client, endpoint_names, named
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from edgetrain.stores.central.feedback import FeedbackStore
-from edgetrain.stores.central.incoming_pictures import S3PictureStore
+from edgetrain.stores.central.incoming_pictures import S3ImageStore
 from edgetrain.stores.changes import ChangeStore
 from edgetrain.stores.executions import Execution, StepFunctionsExecutions
 from edgetrain.stores.fleet.devices import DynamoDevices
@@ -68,10 +68,10 @@ class Stores:
         return self._bucket("MODELS_BUCKET")
 
     @cached_property
-    def pictures(self) -> S3PictureStore | None:
+    def pictures(self) -> S3ImageStore | None:
         """Return the store for incoming images, or None if the deployment does not store them."""
         bucket = self.environment.get("PICTURES_BUCKET")
-        return S3PictureStore(self.client("s3"), bucket) if bucket else None
+        return S3ImageStore(self.client("s3"), bucket) if bucket else None
 
     @cached_property
     def state_table(self) -> DynamoStateTable:

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping
 
-from edgetrain.central.start_training import Platform
+from edgetrain.central_steps.start_training import Platform
 from edgetrain.lambda_entry.lambda_runtime import PATIENT, client, named
 from edgetrain.stores.central.feedback import FeedbackStore
 from edgetrain.stores.central.jobs import SageMakerJobs

@@ -8,7 +8,7 @@ from edgetrain.contracts import ClientSettings, CountedUpdate, TaskSpec
 from edgetrain.errors import ClientStateMissing
 from edgetrain.federated import weights
 from edgetrain.federated.strategies.client import ClientState, Tensors
-from edgetrain.federated.strategies.client_sides import client_side_of
+from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.runtime.updates import TrainedUpdate
 from edgetrain.stores.client_states import ClientStates
@@ -48,7 +48,7 @@ class StrategyStateFiles:
 
     def own_model(self, spec: TaskSpec, model: Tensors, state: ClientState) -> Tensors | None:
         """Return the client's own weights for a global model; None if the run is not personalised."""
-        client_side = client_side_of(self.settings, self.code) if self.settings.is_personal else None
+        client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         return None if client_side is None else own_weights(client_side, spec, model, state)
 
     def save(self, own: Tensors) -> str:

@@ -10,7 +10,7 @@ import numpy as np
 
 from edgetrain.contracts import ClientSettings, ModelOrder, RoundTerms, TaskPolicy, TaskSpec
 from edgetrain.datasets.client_parts import rows_of
-from edgetrain.datasets.one_client import Array, ClientExamples
+from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import DataInvalid, WorkRefused
 from edgetrain.owner import layout
 from edgetrain.runtime.own_data import Inputs, OwnData
@@ -18,6 +18,7 @@ from edgetrain.runtime.private_steps import secret_draws
 from edgetrain.runtime.steps import DeclaredSize, EvenBatches, Rows
 from edgetrain.runtime.updates import OwnChoices, sample_for
 from edgetrain.stores.base import ObjectStore
+from edgetrain.support.array_types import Array
 
 SECRET_BYTES: Final = 32
 

@@ -14,7 +14,7 @@ from edgetrain.contracts import MASKS_VERSION, NOISY_BYTES, ClientPrivacy, Masks
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.privacy.noise import MAX_SIGMA
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
-from edgetrain.federated.sums.number_format import MOST_FRACTION_BITS
+from edgetrain.federated.sums.number_format import MAX_FRACTION_BITS
 
 #: In steps of the sum: coarser noise differs from the Gaussian that is accounted, and larger numbers are not rounded exactly.
 MIN_SIGMA, MAX_SENSITIVITY = 16.0, 2.0**50
@@ -42,7 +42,7 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
         "max_update_norm": privacy.noise_multiplier is not None and ticket.max_update_norm is not None,
         f"{ticket.number_format.fraction_bits} fraction bits": not 1
         <= ticket.number_format.fraction_bits
-        <= MOST_FRACTION_BITS,
+        <= MAX_FRACTION_BITS,
     }
     if names := [name for name, applies in uncovered.items() if applies]:
         raise _make_refusal(
@@ -71,7 +71,7 @@ def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
 def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters: int) -> float:
     """Return the privacy cost of an update for this ticket: (sensitivity / noise deviation)^2.
 
-    The client's own noise counts as half its multiplier, as in `planned_share`. The keeper's is that to which the seed is bound.
+    The client's own noise counts as half its multiplier, as in `plan_share`. The keeper's is that to which the seed is bound.
 
     Raises:
         WorkRefused: no trusted noise covers the update.

@@ -20,7 +20,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.federated.protocol.assignment import Assignment
@@ -172,7 +172,7 @@ class Turns:
             update = empty_update(program.spec, assignment, state)
             note(f"The update is zeros with noise, because the training failed: {error}")
         own.keep(model.terms.round, update)
-        sent = describe_update(update.body, assignment.reported(update.num_examples))
+        sent = describe_update(update.body, assignment.get_reported_examples(update.num_examples))
         if "loss" in allowed.shares:
             sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
         trained = update.num_examples if program.spec.counts_own_data else choices.examples
@@ -211,7 +211,7 @@ def _measure_with_noise(
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
     x, labels = as_array(examples.test_x)[rows], examples.test_y[program.spec.y[0].name][rows]
     return encode_tally(
-        noisy_tally_of(program, without_auxiliary(base), x, labels, noise), order.terms, order.site, order.peers
+        noisy_tally_of(program, drop_auxiliary_tensors(base), x, labels, noise), order.terms, order.site, order.peers
     )
 
 
@@ -229,7 +229,7 @@ def _measure_exactly(
     """Return what the client shares about a global model on its test set, and about its own in a personalised run; and the set's size."""
     x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
     measure = cache(
-        lambda: tallies.tally_of(program, without_auxiliary(base), x, examples.test_y, constant_box=constant_box)
+        lambda: tallies.tally_of(program, drop_auxiliary_tensors(base), x, examples.test_y, constant_box=constant_box)
     )
     count, people = len(x), examples.test_people
     if program.spec.counts_own_data:

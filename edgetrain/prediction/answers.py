@@ -10,12 +10,12 @@ import numpy.typing as npt
 from edgetrain.contracts import Kind
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.detection.detections import Detection
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: The probability from which one of several labels counts as present.
-PRESENT: Final = 0.5
+MULTILABEL_THRESHOLD: Final = 0.5
 #: Digits of a probability after the decimal point; float32 has no more.
-DIGITS: Final = 7
+PROBABILITY_DECIMALS: Final = 7
 
 
 @dataclass(frozen=True)
@@ -37,17 +37,20 @@ class Answers:
         """Return the names of the last axis of `values`, or its indices as text if the task has no labels."""
         return self.interface.labels or tuple(map(str, range(self.values.shape[-1])))
 
-    def documents(self) -> list[dict[str, Any]]:
+    def to_documents(self) -> list[dict[str, Any]]:
         """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
         labels, kind = self.labels, self.interface.kind
         if self.detections is not None:
-            return [{"objects": [_object(labels, one) for one in found]} for found in self.detections]
+            return [{"objects": [_format_detection(labels, one) for one in found]} for found in self.detections]
         if kind == "regression":
             shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
             return [{"values": dict(zip(labels, row, strict=True))} for row in shortest.tolist()]
-        by_label = np.moveaxis(self.values.round(DIGITS), -1, 1).tolist()
+        by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
         if kind == "multilabel":
-            field, chosen = "labels", [[labels[at] for at in np.flatnonzero(row >= PRESENT)] for row in self.values]
+            field, chosen = (
+                "labels",
+                [[labels[at] for at in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values],
+            )
         else:
             field = "steps" if self.interface.steps else "label"
             chosen = np.array(labels, object)[self.values.argmax(-1)].tolist()
@@ -59,13 +62,15 @@ class Answers:
     def reply(self) -> dict[str, Any]:
         """Return the body of the HTTP response, as a JSON object in the form of `PredictionsReply`."""
         return {
-            "predictions": self.documents(),
+            "predictions": self.to_documents(),
             **({} if self.lines is None else {"lines": [*self.lines]}),
             **({"notes": [*self.notes]} if self.notes else {}),
         }
 
 
-def answers_in(interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()) -> Answers:
+def parse_answers(
+    interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()
+) -> Answers:
     """Convert the JSON objects from `Answers.to_documents` back into `Answers`."""
     if interface.kind == "detection":
         places = {label: at for at, label in enumerate(interface.labels)}
@@ -73,13 +78,13 @@ def answers_in(interface: ModelInterface, documents: Sequence[Mapping[str, Any]]
             tuple(Detection(places[one["label"]], one["score"], *one["box"]) for one in document["objects"])
             for document in documents
         )
-        return Answers(interface, best_scores(found, len(interface.labels)), found, tuple(notes))
+        return Answers(interface, compute_best_scores(found, len(interface.labels)), found, tuple(notes))
     field = "values" if interface.kind == "regression" else "probabilities"
     values = np.array([[*document[field].values()] for document in documents], np.float64)
     return Answers(interface, np.moveaxis(values, 1, -1), notes=tuple(notes))
 
 
-def probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
+def logits_to_probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
     """Apply a sigmoid for a multilabel task, and otherwise a softmax, for which a single logit z counts as the pair (0, z)."""
     wide = logits.astype(np.float64)
     if kind == "multilabel":
@@ -90,13 +95,13 @@ def probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
     return np.asarray(shares / shares.sum(-1, keepdims=True))
 
 
-def with_both_classes(kind: Kind, given: npt.NDArray[Any]) -> Float64:
+def complete_probabilities(kind: Kind, given: npt.NDArray[Any]) -> Float64:
     """Clip the probabilities that a model outputs to [0, 1]. A classifier's single probability p becomes (1 - p, p)."""
     wide = given.astype(np.float64).clip(0, 1)
     return np.concatenate([1 - wide, wide], -1) if kind == "classification" and wide.shape[-1] == 1 else wide
 
 
-def best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Float64:
+def compute_best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Float64:
     """Return the score of each class's best object in each image, or 0 if the image has no object of that class."""
     scores = np.zeros((len(detections), classes))
     for row, found in zip(scores, detections, strict=True):
@@ -105,6 +110,6 @@ def best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Floa
     return scores
 
 
-def _object(labels: Sequence[str], detection: Detection) -> dict[str, Any]:
+def _format_detection(labels: Sequence[str], detection: Detection) -> dict[str, Any]:
     _, score, *box = detection.row()
     return {"label": labels[detection.label], "score": score, "box": box}

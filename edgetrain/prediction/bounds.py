@@ -13,15 +13,15 @@ from edgetrain import limits
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.detection.structure import essence
 from edgetrain.errors import InputInvalid
-from edgetrain.prediction.refusals import TOO_LARGE, as_input_invalid, taken_in_words
+from edgetrain.prediction.refusals import TOO_LARGE, as_input_invalid, name_instances
 from edgetrain.tables.sheets import TooWide
 
 #: Lines of a CSV file that may not be rows: its header, remarks, blank lines.
-OTHER_LINES: Final = 100
+MAX_NON_ROW_LINES: Final = 100
 ESCAPES: Final = re.compile(rb"\\.", re.DOTALL)
 
 
-def max_columns(interface: ModelInterface) -> int:
+def compute_max_columns(interface: ModelInterface) -> int:
     """Return how many columns a row may have: the model's, and a limited number of unused ones."""
     return len(interface.columns) + limits.PREDICTION_OTHER_COLUMNS
 
@@ -29,20 +29,20 @@ def max_columns(interface: ModelInterface) -> int:
 def check_bytes(body: bytes) -> None:
     """Refuse a request body that has too many bytes."""
     if len(body) > limits.PREDICTION_BYTES:
-        raise _too_large(f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+        raise _make_too_large_error(f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
 
 
 def check_count(interface: ModelInterface, count: int, what: str) -> None:
     """Refuse more instances than the model takes in one request. `what` is their plural noun in the message."""
     if count > interface.most_instances:
-        raise _too_large(
+        raise _make_too_large_error(
             f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; send them in several requests"
         )
 
 
 def check_lines(interface: ModelInterface, body: bytes) -> None:
     """Refuse text with far more lines than a request may have rows."""
-    if (lines := max(body.count(b"\n"), body.count(b"\r"))) > 2 * interface.most_instances + OTHER_LINES:
+    if (lines := max(body.count(b"\n"), body.count(b"\r"))) > 2 * interface.most_instances + MAX_NON_ROW_LINES:
         check_count(interface, lines, "lines")
 
 
@@ -54,7 +54,7 @@ def check_nesting(text: str) -> None:
     steps = np.isin(codes, [*b"[{"]).astype(np.int8) - np.isin(codes, [*b"]}"])
     steps[np.logical_xor.accumulate(codes == ord('"'))] = 0
     if (depth := int(steps.cumsum(dtype=np.int32).max())) > limits.PREDICTION_NESTING:
-        raise _too_large(
+        raise _make_too_large_error(
             f"the body has {depth:,} levels of lists and objects: expected at most {limits.PREDICTION_NESTING}"
         )
 
@@ -62,10 +62,12 @@ def check_nesting(text: str) -> None:
 def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
     """Refuse parsed JSON with too many instances, or with a row that has too many columns."""
     are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
-    check_count(interface, len(instances), "arrays" if are_arrays else taken_in_words(interface))
+    check_count(interface, len(instances), "arrays" if are_arrays else name_instances(interface))
     for row, instance in enumerate(instances):
-        if isinstance(instance, dict) and len(instance) > max_columns(interface):
-            raise _too_large(str(TooWide(f"instances, row {row}", len(instance), max_columns(interface))))
+        if isinstance(instance, dict) and len(instance) > compute_max_columns(interface):
+            raise _make_too_large_error(
+                str(TooWide(f"instances, row {row}", len(instance), compute_max_columns(interface)))
+            )
 
 
 def check_array(body: bytes) -> None:
@@ -80,7 +82,7 @@ def check_array(body: bytes) -> None:
             "the body cannot be read: expected an array of numbers that NumPy has saved as .npy"
         ) from error
     if (size := math.prod(shape) * max(kind.itemsize, 1)) > limits.PREDICTION_BYTES:
-        raise _too_large(f"the array has {size:,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+        raise _make_too_large_error(f"the array has {size:,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
 
 
 def check_pixels(images: Sequence[Any]) -> None:
@@ -91,10 +93,10 @@ def check_pixels(images: Sequence[Any]) -> None:
             header = essence(body)
         pixels += header.width * header.height
     if pixels > limits.PREDICTION_PIXELS:
-        raise _too_large(
+        raise _make_too_large_error(
             f"the images have {pixels:,} pixels: expected at most {limits.PREDICTION_PIXELS:,} together; send them in several requests"
         )
 
 
-def _too_large(message: str) -> InputInvalid:
+def _make_too_large_error(message: str) -> InputInvalid:
     return InputInvalid(message, code=TOO_LARGE)

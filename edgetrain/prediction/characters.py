@@ -7,8 +7,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import PictureInvalid
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: A pixel is ink if it differs from the paper by this share of the largest difference, which has to be this many of 255 levels.
 INK_SHARE, MIN_CONTRAST = 0.4, 32
 #: A cell is fully inked from this share of the best-covered cell's ink, so that thin strokes do not fade.
@@ -31,7 +31,7 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
     rows, columns = np.flatnonzero(strokes.any(1)), np.flatnonzero(strokes.any(0))
     side = max(rows[-1] - rows[0], columns[-1] - columns[0]) + 1
     down, across = (
-        _cover(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
+        _compute_overlaps(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
         for size, found, cells in zip(strokes.shape, (rows, columns), shape[:2], strict=True)
     )
     covered = down @ strokes @ across.T
@@ -40,7 +40,7 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
     ]
 
 
-def _cover(pixels: int, begin: float, side: float, cells: int) -> Float64:
+def _compute_overlaps(pixels: int, begin: float, side: float, cells: int) -> Float64:
     """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on, [cells, pixels]."""
     edges, places = begin + side * np.arange(cells + 1) / cells, np.arange(pixels)
     return np.asarray((np.minimum(edges[1:, None], places + 1) - np.maximum(edges[:-1, None], places)).clip(0))

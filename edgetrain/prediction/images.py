@@ -1,21 +1,19 @@
 """Convert an image into a model's example. Endpoints, devices and commands all use this conversion."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.prediction.characters import draw_character
+from edgetrain.support.array_types import Array
 
 if TYPE_CHECKING:
     from edgetrain.detection.pictures import OwnImage
 
-Array = npt.NDArray[Any]
 
-
-def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | Array") -> Array:
+def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage | Array") -> Array:
     """Decode and resize an image into the model's input, as training does. An array is RGB, uint8 [height, width, 3].
 
     Raises:
@@ -35,7 +33,7 @@ def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | A
     return example_of(image, interface.shape)[0]
 
 
-class Photograph:
+class TrustedImage:
     """The bytes of an image file that its owner trusts. The decoded example is cached, so another thread can prepare it in advance."""
 
     def __init__(self, body: bytes) -> None:
@@ -47,5 +45,5 @@ class Photograph:
         from edgetrain.detection.pictures import OwnImage
 
         if self._decoded is None or self._decoded[0] is not interface:
-            self._decoded = interface, image_example(interface, OwnImage(self.body))
+            self._decoded = interface, image_to_example(interface, OwnImage(self.body))
         return self._decoded[1]

@@ -10,30 +10,30 @@ from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import column_entries
 from edgetrain.contracts.predictions import FROM_ARRAYS, InputColumn, ModelInterface, Takes
 from edgetrain.errors import DataInvalid
-from edgetrain.prediction.versions import attached_onnx
+from edgetrain.prediction.versions import read_attached_onnx
 
-PICTURE_RANK: Final = 3
+IMAGE_RANK: Final = 3
 CHANNELS: Final = (1, 3)
 WHITE: Final = 255
-PICTURE: Final = {"data": "<a JPEG or PNG file as base64>"}
+EXAMPLE_IMAGE_INSTANCE: Final = {"data": "<a JPEG or PNG file as base64>"}
 #: Upper bounds on the JSON bytes of one number, and of an answer's field names.
 NUMBER_BYTES, FIELD_BYTES = 18, 48
 #: Bytes of a reply that are kept for its notes.
 NOTE_BYTES: Final = 100_000
 
 
-def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
+def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
     """Return the interface of the version with this `task.json` or `detector.json`."""
     if isinstance(spec, DetectorSpec):
-        return _of_detector(spec, (spec.input.height, spec.input.width, 3))
+        return _describe_detector(spec, (spec.input.height, spec.input.width, 3))
     if spec.kind == "detection":
-        return _of_detector(spec, spec.x.shape)
+        return _describe_detector(spec, spec.x.shape)
     table = spec.preprocessing.get(TABLE_COLUMNS)
     entries = [] if table is None else column_entries(table)
     takes: Takes
     if entries:
         takes = "rows"
-    elif _takes_pictures(spec):
+    elif _takes_images(spec):
         takes = "pictures"
     else:
         takes = "arrays"
@@ -45,20 +45,23 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         labels=labels,
         takes=takes,
         shape=spec.x.shape,
-        columns=tuple(map(_column, entries)),
+        columns=tuple(map(_describe_column, entries)),
         missing=() if table is None else table["missing"],
         steps=spec.steps,
         x_range=spec.preprocessing.get(X_RANGE),
-        ink=_find_ink(spec) if takes == "arrays" else None,
-        example={"rows": {entry["name"]: _example(entry) for entry in entries}, "pictures": PICTURE}.get(takes),
+        ink=_find_ink_levels(spec) if takes == "arrays" else None,
+        example={
+            "rows": {entry["name"]: _make_example_value(entry) for entry in entries},
+            "pictures": EXAMPLE_IMAGE_INSTANCE,
+        }.get(takes),
         most_instances=min(
             limits.MAX_INSTANCES if takes == "pictures" else limits.PREDICTION_ROWS,
-            max(_fitting(labels, spec.steps), 1),
+            max(_count_answers_per_reply(labels, spec.steps), 1),
         ),
     )
 
 
-def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
+def read_served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
     """Return the interface of a live version.
 
     If the task has its own trainer, the interface is read from the version's `onnx.json`. `get` returns the bytes stored at a key.
@@ -67,29 +70,29 @@ def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[
         DataInvalid: that record is missing or damaged.
     """
     if isinstance(spec, DetectorSpec) or spec.trainer is None:
-        return interface_of(spec)
-    if (found := attached_onnx(spec.task, version, get)) is None:
+        return describe_interface(spec)
+    if (found := read_attached_onnx(spec.task, version, get)) is None:
         raise DataInvalid(f"version {version} of task {spec.task!r} is promoted, but has no {keys.ONNX_SPEC_FILE}")
     return found[0].interface
 
 
 def answer_fits(interface: ModelInterface) -> bool:
     """Return whether the answer for one instance fits within the size limit of a response."""
-    return _fitting(interface.labels, interface.steps) > 0
+    return _count_answers_per_reply(interface.labels, interface.steps) > 0
 
 
-def is_like_picture(shape: Sequence[int]) -> bool:
+def is_like_image(shape: Sequence[int]) -> bool:
     """Return whether examples of this shape may be images."""
-    return len(shape) == PICTURE_RANK and shape[-1] in CHANNELS
+    return len(shape) == IMAGE_RANK and shape[-1] in CHANNELS
 
 
 def may_be_from_class_folders(spec: TaskSpec) -> bool:
     """Return whether a task could be trained on a folder of images for each class: it classifies images, and has no `x_range`."""
     is_classifier = spec.kind == "classification" and not spec.steps
-    return is_classifier and is_like_picture(spec.x.shape) and X_RANGE not in spec.preprocessing
+    return is_classifier and is_like_image(spec.x.shape) and X_RANGE not in spec.preprocessing
 
 
-def _find_ink(spec: TaskSpec) -> tuple[float, float] | None:
+def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
     """Return the pixel values of paper and ink for the task `digits`. Other tasks get None: their characters have margins."""
     known = spec.preprocessing
     return (
@@ -97,14 +100,14 @@ def _find_ink(spec: TaskSpec) -> tuple[float, float] | None:
     )
 
 
-def _takes_pictures(spec: TaskSpec) -> bool:
+def _takes_images(spec: TaskSpec) -> bool:
     """Return whether the model was trained on pixels from 0 to 255."""
     if (bounds := spec.preprocessing.get(X_RANGE)) is not None:
-        return is_like_picture(spec.x.shape) and bounds[0] <= 0 and bounds[1] >= WHITE
+        return is_like_image(spec.x.shape) and bounds[0] <= 0 and bounds[1] >= WHITE
     return may_be_from_class_folders(spec) and FROM_ARRAYS not in spec.preprocessing
 
 
-def _of_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
+def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
     return ModelInterface(
         task=spec.task,
         title=spec.title,
@@ -116,12 +119,12 @@ def _of_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> Model
         missing=(),
         steps=(),
         x_range=(0, WHITE),
-        example=PICTURE,
+        example=EXAMPLE_IMAGE_INSTANCE,
         most_instances=limits.MAX_INSTANCES,
     )
 
 
-def _column(entry: Mapping[str, Any]) -> InputColumn:
+def _describe_column(entry: Mapping[str, Any]) -> InputColumn:
     kind = entry["kind"]
     return InputColumn(
         name=entry["name"],
@@ -136,14 +139,14 @@ def _column(entry: Mapping[str, Any]) -> InputColumn:
     )
 
 
-def _example(entry: Mapping[str, Any]) -> str | float | None:
+def _make_example_value(entry: Mapping[str, Any]) -> str | float | None:
     """Return a valid value of a column. It is not the column's mean, which is a statistic of the training data."""
     if entry["kind"] == "category":
         return next(iter(entry["values"]), None)
     return "2024-01-31 12:00" if entry["kind"] == "date" else 0
 
 
-def _fitting(labels: Sequence[str], steps: Sequence[int]) -> int:
+def _count_answers_per_reply(labels: Sequence[str], steps: Sequence[int]) -> int:
     """Return how many instances' answers fit within the size limit of a response, in the worst case."""
     names = [len(json.dumps(label)) + 2 for label in labels]
     step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))

@@ -11,17 +11,18 @@ from edgetrain.contracts.predictions import SelfTest
 from edgetrain.detection.centres import BOXES
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.prediction.onnx_model import OnnxModel
-from edgetrain.runtime.frozen_model import LOGITS, Array, FrozenModel
+from edgetrain.runtime.frozen_model import LOGITS, FrozenModel
+from edgetrain.support.array_types import Array
 
 #: How many numbers of its input, and of its answer, a test stores at most. The input is tiled; a prime makes an image's rows differ.
-NUMBERS: Final = 251
+MAX_TEST_NUMBERS: Final = 251
 #: The fraction of an answer's largest number by which machines may differ, and the smallest absolute tolerance.
-SHARE, LEAST = 0.01, 1e-3
+RELATIVE_TOLERANCE, MIN_TOLERANCE = 0.01, 1e-3
 #: A made-up input spans the task's whole input range, unless that range is wider than this.
-WIDEST: Final = 1e6
+MAX_RANGE_WIDTH: Final = 1e6
 
 
-def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | None:
+def make_self_test(model: bytes, spec: TaskSpec, share: float = RELATIVE_TOLERANCE) -> bytes | None:
     """Return the `self_test.json` of a `model.tflite`. Its input is made up, so it reveals nothing about any client's data.
 
     `share` is the tolerance, as a fraction of the answer's largest absolute value. The result is None if the model has no finite answer to
@@ -34,11 +35,11 @@ def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | 
     # A detector's logits jump where two neighbours are almost equal, so machines may disagree on them.
     output = loaded.output(BOXES if spec.kind == "detection" else LOGITS)
     bounds = (0, 255) if spec.kind == "detection" else spec.preprocessing.get(X_RANGE)
-    found = first_answer(loaded, output, bounds)
-    return None if found is None else self_test_with(found, output, spec.x.size, share)
+    found = find_finite_answer(loaded, output, bounds)
+    return None if found is None else encode_self_test(found, output, spec.x.size, share)
 
 
-def self_test_with(found: tuple[Array, Array], output: str, size: int, share: float = SHARE) -> bytes:
+def encode_self_test(found: tuple[Array, Array], output: str, size: int, share: float = RELATIVE_TOLERANCE) -> bytes:
     """Return the bytes of a `self_test.json`.
 
     Args:
@@ -48,25 +49,25 @@ def self_test_with(found: tuple[Array, Array], output: str, size: int, share: fl
         share: the tolerance, as a fraction of the answer's largest absolute value.
     """
     numbers, answer = found
-    every = math.ceil(len(answer) / NUMBERS)
+    every = math.ceil(len(answer) / MAX_TEST_NUMBERS)
     test = SelfTest(
         input=numbers[:size].tolist(),
         output=output,
         every=every,
         answer=tuple(float(f"{number:.6g}") for number in answer[::every]),
-        tolerance=float(f"{max(share * np.abs(answer).max(), LEAST):.2g}"),
+        tolerance=float(f"{max(share * np.abs(answer).max(), MIN_TOLERANCE):.2g}"),
     )
     return test.model_dump_json().encode()
 
 
-def first_answer(
+def find_finite_answer(
     model: FrozenModel | OnnxModel, output: str, bounds: Sequence[float] | None
 ) -> tuple[Array, Array] | None:
     """Try made-up inputs within `bounds` (low, high); return the first for which `output` is finite, with that output, or None."""
     low, high = bounds or (-math.inf, math.inf)
-    fractions = (np.arange(NUMBERS) * 97 % NUMBERS + 1) / 256
-    spread = [low + (high - low) * fractions] if high - low <= WIDEST else []
-    for made_up in (*spread, fractions, np.ones(NUMBERS), np.zeros(NUMBERS)):
+    fractions = (np.arange(MAX_TEST_NUMBERS) * 97 % MAX_TEST_NUMBERS + 1) / 256
+    spread = [low + (high - low) * fractions] if high - low <= MAX_RANGE_WIDTH else []
+    for made_up in (*spread, fractions, np.ones(MAX_TEST_NUMBERS), np.zeros(MAX_TEST_NUMBERS)):
         numbers = made_up.clip(low, high).astype(np.float32)
         try:
             answer = model.run(np.resize(numbers, model.shape), output).ravel()

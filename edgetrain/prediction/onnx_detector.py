@@ -17,7 +17,7 @@ from edgetrain.detection.output_formats import (
 )
 from edgetrain.errors import ProgramInvalid
 from edgetrain.prediction.onnx_model import OnnxModel
-from edgetrain.runtime.frozen_model import Array
+from edgetrain.support.array_types import Array
 
 
 class OnnxDetector(OnnxModel):

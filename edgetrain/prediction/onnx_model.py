@@ -10,17 +10,17 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.contracts.predictions import ImageInput
 from edgetrain.errors import DataInvalid, ProgramInvalid
-from edgetrain.runtime.frozen_model import Array
+from edgetrain.support.array_types import Array
 
 #: The types of an input, by their names in ONNX Runtime.
-TYPES: Final = {
+INPUT_TYPES: Final = {
     f"tensor({name})": np.dtype({"float": "float32", "double": "float64"}.get(name, name))
     for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
 }
 #: Examples arrive as float32, which represents all integers below this one exactly.
-WHOLE_BELOW: Final = 2**24
+EXACT_INTEGER_LIMIT: Final = 2**24
 #: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
-QUIET: Final = 4
+FATAL_LOG_LEVEL: Final = 4
 
 
 class OnnxModel:
@@ -50,21 +50,21 @@ class OnnxModel:
         except ModuleNotFoundError as error:
             raise ProgramInvalid(f"{keys.ONNX_FILE} needs ONNX Runtime: pip install onnxruntime") from error
         options = onnxruntime.SessionOptions()
-        options.intra_op_num_threads, options.log_severity_level = threads, QUIET
+        options.intra_op_num_threads, options.log_severity_level = threads, FATAL_LOG_LEVEL
         try:
             self._session: Any = onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])
         except Exception as error:  # ONNX Runtime's errors have no common class
-            raise ProgramInvalid(f"ONNX Runtime cannot load {keys.ONNX_FILE}: {_one_line(error)}") from error
+            raise ProgramInvalid(f"ONNX Runtime cannot load {keys.ONNX_FILE}: {_format_on_one_line(error)}") from error
         inputs = self._session.get_inputs()
-        if len(inputs) != 1 or inputs[0].type not in TYPES:
+        if len(inputs) != 1 or inputs[0].type not in INPUT_TYPES:
             found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
             raise ProgramInvalid(
                 f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
             )
-        self._name, self._type = inputs[0].name, TYPES[inputs[0].type]
+        self._name, self._type = inputs[0].name, INPUT_TYPES[inputs[0].type]
         self._image, self._has_colours_first = image, False
         if image is None:
-            self.shape = _example_shape(inputs[0].shape, shape)
+            self.shape = _find_example_shape(inputs[0].shape, shape)
             self._batch_shape = (1, *self.shape)
         else:
             self.shape, self._batch_shape, self._has_colours_first = _find_image_layout(
@@ -95,7 +95,7 @@ class OnnxModel:
         except Exception as error:
             if "out of data bounds" in str(error):
                 raise DataInvalid("an example has an id that the model's embedding has no row for") from error
-            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_one_line(error)}") from error
+            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_format_on_one_line(error)}") from error
 
     def _encode(self, example: Array) -> Array:
         """Scale and arrange an example for the graph, and cast it to the input's type. Integer types accept only exact values."""
@@ -105,7 +105,7 @@ class OnnxModel:
             example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
         if self._type.kind != "f":
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
-            low, high = max(levels[0], 1 - WHOLE_BELOW), min(levels[1], WHOLE_BELOW - 1)
+            low, high = max(levels[0], 1 - EXACT_INTEGER_LIMIT), min(levels[1], EXACT_INTEGER_LIMIT - 1)
             if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
                 at = int(wrong.argmax())
                 raise DataInvalid(
@@ -115,7 +115,7 @@ class OnnxModel:
             return example.astype(self._type, copy=False)
 
 
-def _example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
+def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
     """Return the shape of an example for a graph with the input shape `sides`, checked against `wanted` if that is given.
 
     In `sides`, a dynamic axis is a name or None.
@@ -172,5 +172,5 @@ def _find_image_layout(
     )
 
 
-def _one_line(error: Exception) -> str:
+def _format_on_one_line(error: Exception) -> str:
     return " ".join(str(error).split())

@@ -8,7 +8,7 @@ from edgetrain.prediction.interfaces import may_be_from_class_folders
 from edgetrain.tables.columns import Columns, Number
 
 
-def with_columns(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
+def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
     """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label column, if known."""
     preprocessing, columns = dict(spec.preprocessing), () if index is None else index.columns
     if columns and all(columns) and len(set(columns)) == len(columns):
@@ -18,7 +18,7 @@ def with_columns(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
     return preprocessing
 
 
-def mark_of_arrays(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
+def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
     """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays; otherwise {}."""
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
     return {FROM_ARRAYS: True} if are_arrays and may_be_from_class_folders(spec) else {}

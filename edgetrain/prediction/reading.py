@@ -15,15 +15,16 @@ import numpy as np
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.prediction import bounds
-from edgetrain.prediction.predictor import Array, Inputs, Predictor
+from edgetrain.prediction.predictor import Inputs, Predictor
 from edgetrain.prediction.refusals import (
-    OTHER_TYPE,
+    WRONG_INPUT_TYPE,
     as_input_invalid,
-    expected,
-    in_request,
-    not_taken,
+    describe_expected_instance,
+    make_wrong_input_error,
+    name_request_option,
 )
 from edgetrain.runtime.examples import expected_number, first_outside
+from edgetrain.support.array_types import Array
 from edgetrain.tables.examples import Form
 from edgetrain.tables.reading import Reading, read_table
 from edgetrain.tables.table import Table
@@ -42,7 +43,7 @@ ARRAY_ENDINGS: Final = (".npy", ".npz")
 JSON_ENDINGS: Final = (".json", ".jsonl", ".ndjson")
 INSTANCES: Final = "instances"
 #: Unknown columns that a note names.
-NOTED: Final = 20
+MAX_NOTED_COLUMNS: Final = 20
 
 
 def read_body(
@@ -63,8 +64,8 @@ def read_body(
     bounds.check_bytes(body)
     if kind == CSV:
         bounds.check_lines(interface, body)
-        with worded(in_request):
-            table = _table_for(
+        with worded(name_request_option):
+            table = _read_input_table(
                 interface, predictor.form, Path("the body"), replace(reading or Reading(), encoding=charset), body
             )
         bounds.check_count(interface, len(table), "rows")
@@ -74,19 +75,19 @@ def read_body(
         inputs = [body]
     elif kind == NPY:
         bounds.check_array(body)
-        inputs = examples_in(interface, _array(io.BytesIO(body), "the body"))
+        inputs = ensure_batch_axis(interface, _load_array(io.BytesIO(body), "the body"))
         bounds.check_count(interface, len(inputs), "arrays")
     elif kind == JSON:
         with as_input_invalid():
             text = decode(body, "the body", charset)
         bounds.check_nesting(text)
-        instances = _instances_in(_parsed(text, "the body"), "the body")
+        instances = _extract_instances(_parse_json_text(text, "the body"), "the body")
         bounds.check_instances(interface, instances)
         inputs = read_instances(predictor, instances)
     else:
         raise InputInvalid(
             f"the content type is {shortened(media_type) or 'missing'}: expected {JSON}, {CSV}, {PICTURES[0]} or {PICTURES[1]}",
-            code=OTHER_TYPE,
+            code=WRONG_INPUT_TYPE,
         )
     if isinstance(inputs, Table):
         return (reading or Reading()).applied_to(replace(inputs, separator=separator or ","))
@@ -102,10 +103,10 @@ def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str
 
     Error messages call the list `where`, and count its rows from `first`.
     """
-    return instances_of(predictor.interface, instances, where=where, first=first)
+    return parse_instances(predictor.interface, instances, where=where, first=first)
 
 
-def instances_of(
+def parse_instances(
     interface: ModelInterface, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0
 ) -> Inputs:
     """Convert parsed JSON into a table, an array or images. Unlike `read_instances`, it needs only the model's interface.
@@ -113,24 +114,24 @@ def instances_of(
     Error messages call the list `where`, and count its rows from `first`.
     """
     if not instances:
-        raise InputInvalid(f"{where} is empty: expected at least {expected(interface)}")
+        raise InputInvalid(f"{where} is empty: expected at least {describe_expected_instance(interface)}")
     rows = [f"{where}, row {first + at}" for at in range(len(instances))]
     is_named = isinstance(instances[0], Mapping)
     if is_named and interface.takes == "rows":
-        return _rows(interface, instances, rows, where, first)
+        return _build_table(interface, instances, rows, where, first)
     if is_named and (interface.takes == "pictures" or interface.ink is not None):
-        return [_picture(interface, instance, row) for instance, row in zip(instances, rows, strict=True)]
+        return [_decode_base64_image(interface, instance, row) for instance, row in zip(instances, rows, strict=True)]
     if interface.takes == "rows" and any(column.kind != "number" for column in interface.columns):
-        raise InputInvalid(f"{rows[0]} is not an object: expected {expected(interface)}")
-    return np.stack([_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])
+        raise InputInvalid(f"{rows[0]} is not an object: expected {describe_expected_instance(interface)}")
+    return np.stack([_parse_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])
 
 
 def read_file(predictor: Predictor, path: Path, reading: Reading | None = None) -> Inputs:
     """Return the input in a file: a table, `.npy` or `.npz`, `.json` or `.jsonl`, or an image."""
-    return file_of(predictor.interface, predictor.form, path, reading)
+    return read_input_file(predictor.interface, predictor.form, path, reading)
 
 
-def file_of(interface: ModelInterface, form: Form | None, path: Path, reading: Reading | None = None) -> Inputs:
+def read_input_file(interface: ModelInterface, form: Form | None, path: Path, reading: Reading | None = None) -> Inputs:
     """Read a table, `.npy`, `.npz`, JSON or image file as a model's input. Unlike `read_file`, it needs no loaded model.
 
     `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table.
@@ -138,57 +139,57 @@ def file_of(interface: ModelInterface, form: Form | None, path: Path, reading: R
     ending = path.suffix.lower()
     try:
         if ending in ARRAY_ENDINGS:
-            return examples_in(interface, _array(path, str(path)))
+            return ensure_batch_axis(interface, _load_array(path, str(path)))
         if ending in JSON_ENDINGS:
-            inputs = instances_of(interface, instances_in_file(path), where=str(path))
+            inputs = parse_instances(interface, read_json_instances(path), where=str(path))
             return reading.applied_to(inputs) if reading is not None and isinstance(inputs, Table) else inputs
-        if is_picture_file(path):
+        if is_image_file(path):
             return [path]
-        return _table_for(interface, form, path, reading or Reading())
+        return _read_input_table(interface, form, path, reading or Reading())
     except OSError as error:
         raise InputInvalid(f"{path} cannot be read: {error.strerror or error}") from error
 
 
-def is_picture_file(path: Path) -> bool:
+def is_image_file(path: Path) -> bool:
     """Return whether a file's name is that of an image."""
     from edgetrain.detection.pictures import own_formats
 
     return path.suffix.lower() in own_formats()
 
 
-def examples_in(interface: ModelInterface, array: Array) -> Array:
+def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array:
     """Return an array as [examples, ...], adding the first axis if the array is a single example."""
     is_single = array.size == math.prod(interface.shape) and (array.ndim == 0 or len(array) != 1)
     return array[None] if is_single or not array.ndim else array
 
 
-def _parsed(text: str, where: str) -> Any:
+def _parse_json_text(text: str, where: str) -> Any:
     try:
         return parse_json(text)
     except JsonInvalid as error:
         raise InputInvalid(f"{where} is not JSON: {error}") from error
 
 
-def _instances_in(document: Any, where: str) -> list[Any]:
+def _extract_instances(document: Any, where: str) -> list[Any]:
     if not isinstance(document, dict) or set(document) != {INSTANCES} or not isinstance(document[INSTANCES], list):
         raise InputInvalid(f'{where} is another document: expected {{"{INSTANCES}": [...]}} and no other field')
     return [*document[INSTANCES]]
 
 
-def instances_in_file(path: Path) -> list[Any]:
+def read_json_instances(path: Path) -> list[Any]:
     """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
     with as_input_invalid():
         text = decode(path.read_bytes(), str(path))
     if path.suffix.lower() != ".json":
         lines = enumerate(text.split("\n"), 1)
-        return [_parsed(line, f"{path}, line {number}") for number, line in lines if line.strip()]
-    document = _parsed(text, str(path))
+        return [_parse_json_text(line, f"{path}, line {number}") for number, line in lines if line.strip()]
+    document = _parse_json_text(text, str(path))
     if isinstance(document, dict) and INSTANCES in document:
-        return _instances_in(document, str(path))
+        return _extract_instances(document, str(path))
     return document if isinstance(document, list) else [document]
 
 
-def _array(file: Path | io.BytesIO, where: str) -> Array:
+def _load_array(file: Path | io.BytesIO, where: str) -> Array:
     """Load an `.npy` file, or from an `.npz` file its only array or the one named x. `where` names the file in messages."""
     try:
         loaded = np.load(file, allow_pickle=False)
@@ -203,36 +204,42 @@ def _array(file: Path | io.BytesIO, where: str) -> Array:
     raise InputInvalid(f"{where} has the arrays {listed(names) or '(none)'}: expected one named x")
 
 
-def _table_for(
+def _read_input_table(
     interface: ModelInterface, form: Form | None, path: Path, reading: Reading, body: bytes | None = None
 ) -> Table:
     """Read the table in `body`, or else in the file `path`; it needs no label columns. Fail if the task takes no rows."""
     if form is None:
         sent = "a table, nor an image that is neither JPEG nor PNG" if interface.takes == "pictures" else "a table"
-        raise not_taken(interface, f"{path.name}, which is neither an array nor an image" if body is None else sent)
+        raise make_wrong_input_error(
+            interface, f"{path.name}, which is neither an array nor an image" if body is None else sent
+        )
     with as_input_invalid():
-        max_columns = None if body is None else bounds.max_columns(interface)
+        max_columns = None if body is None else bounds.compute_max_columns(interface)
         return form.unlabelled(read_table(path, form.request(reading), body, max_columns=max_columns))
 
 
-def _rows(interface: ModelInterface, instances: Sequence[Any], rows: Sequence[str], where: str, first: int) -> Table:
+def _build_table(
+    interface: ModelInterface, instances: Sequence[Any], rows: Sequence[str], where: str, first: int
+) -> Table:
     """Return JSON objects as a table with the task's columns, matching names as in a file. `rows` name the objects in messages."""
     names = tuple(column.name for column in interface.columns)
     cells, wanted, others = np.empty((len(names), len(instances)), object), {*names}, dict[str, None]()
     for at, (instance, row) in enumerate(zip(instances, rows, strict=True)):
         if not isinstance(instance, Mapping):
-            raise InputInvalid(f"{row} is not an object: expected {expected(interface)}")
-        keys = names if instance.keys() == wanted else _keys(instance, names, row)
+            raise InputInvalid(f"{row} is not an object: expected {describe_expected_instance(interface)}")
+        keys = names if instance.keys() == wanted else _match_column_keys(instance, names, row)
         if len(instance) > len(names):
             others |= dict.fromkeys(sorted(map(str, instance.keys() - {*keys})))
         for place, key in enumerate(keys):
-            cells[place, at] = _cell(instance[key], row, names[place])
+            cells[place, at] = _convert_cell(instance[key], row, names[place])
     missing = {text.strip().lower() for text in interface.missing}
     table = Table(where, where, names, [*cells], np.arange(first, first + len(instances)), missing=missing)
-    return replace(table, notes=[(f"Skipped the column {shortened(name)}", where) for name in [*others][:NOTED]])
+    return replace(
+        table, notes=[(f"Skipped the column {shortened(name)}", where) for name in [*others][:MAX_NOTED_COLUMNS]]
+    )
 
 
-def _keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[Any, ...]:
+def _match_column_keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[Any, ...]:
     """Return the object's key for each column name. Without an exact match, both are compared in their `plain` form."""
     keys_by_plain_name: dict[str, list[Any]] = {}
     for key in instance:
@@ -251,7 +258,7 @@ def _keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[
     return tuple(keys)
 
 
-def _cell(value: Any, row: str, name: str) -> Any:
+def _convert_cell(value: Any, row: str, name: str) -> Any:
     """Return a value as a plain Python scalar, or as text if it is an integer beyond int64. Refuse lists and objects."""
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
@@ -260,9 +267,9 @@ def _cell(value: Any, row: str, name: str) -> Any:
     return str(value) if isinstance(value, int) and abs(value) > np.iinfo(np.int64).max else value
 
 
-def _picture(interface: ModelInterface, instance: Any, row: str) -> bytes:
+def _decode_base64_image(interface: ModelInterface, instance: Any, row: str) -> bytes:
     if not isinstance(instance, Mapping) or set(instance) != {"data"} or not isinstance(instance["data"], str):
-        raise InputInvalid(f"{row} is something else: expected {expected(interface)}")
+        raise InputInvalid(f"{row} is something else: expected {describe_expected_instance(interface)}")
     text = "".join(instance["data"].rpartition(";base64,")[2].split()).rstrip("=")
     try:
         return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
@@ -270,10 +277,12 @@ def _picture(interface: ModelInterface, instance: Any, row: str) -> bytes:
         raise InputInvalid(f"{row}: data is not base64") from error
 
 
-def _numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
+def _parse_numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
     """Convert a nested or flat list into a float32 example, checking its shape and range. `row` names it in messages."""
     shape = interface.shape
-    wanted = expected(interface.model_copy(update={"takes": "arrays"}) if isinstance(instance, list) else interface)
+    wanted = describe_expected_instance(
+        interface.model_copy(update={"takes": "arrays"}) if isinstance(instance, list) else interface
+    )
     if _has_text(instance):  # NumPy would give every number the length of the longest text
         raise InputInvalid(f"{row} has something that is not a number: expected {wanted}")
     try:

@@ -6,22 +6,22 @@ from typing import Final
 
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
-from edgetrain.prediction.interfaces import is_like_picture
+from edgetrain.prediction.interfaces import is_like_image
 from edgetrain.tables.sheets import TooWide
 from edgetrain.text.names import listed
 from edgetrain.text.option_words import as_flag
 
 TOO_LARGE: Final = "input_too_large"
-OTHER_TYPE: Final = "input_type"
+WRONG_INPUT_TYPE: Final = "input_type"
 #: The table-reading options that a request sets in its query string, and what a request uses in place of other options.
-QUERIED: Final = ("date_order", "decimal_mark")
-IN_REQUEST: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
-PICTURE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
+QUERY_OPTIONS: Final = ("date_order", "decimal_mark")
+REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
+IMAGE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
 
 
 @contextmanager
-def as_input_invalid(picture: str = "the image") -> Iterator[None]:
-    """Convert the errors of table and image readers into `InputInvalid`. `picture` names the image in the message."""
+def as_input_invalid(image: str = "the image") -> Iterator[None]:
+    """Convert the errors of table and image readers into `InputInvalid`. `image` names the image in the message."""
     try:
         yield
     except InputInvalid:
@@ -31,32 +31,32 @@ def as_input_invalid(picture: str = "the image") -> Iterator[None]:
     except DataFileInvalid as error:
         raise InputInvalid(str(error)) from error
     except PictureInvalid as error:
-        raise InputInvalid(f"{picture}: {error}", code=PICTURE_CODES.get(error.code, "input_invalid")) from error
+        raise InputInvalid(f"{image}: {error}", code=IMAGE_CODES.get(error.code, "input_invalid")) from error
 
 
-def in_request(name: str, value: str) -> str:
+def name_request_option(name: str, value: str) -> str:
     """Return how the sender of an HTTP request would set a table-reading option, for an error message."""
-    if name in QUERIED:
+    if name in QUERY_OPTIONS:
         return f"the query {name}={value}"
-    return IN_REQUEST.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
+    return REQUEST_ALTERNATIVES.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
 
 
-def in_memory(name: str, value: str) -> str:
+def name_python_option(name: str, value: str) -> str:
     """Return how a caller who passes rows in Python would set a table-reading option, for an error message.
 
     It is empty for the date order and the decimal mark, because Python's dates and numbers are not ambiguous.
     """
-    if name in QUERIED:
+    if name in QUERY_OPTIONS:
         return ""
     return "None in place of a cell" if name == "missing" else as_flag(name, value)
 
 
-def taken_in_words(interface: ModelInterface) -> str:
+def name_instances(interface: ModelInterface) -> str:
     """Return the plural noun for a model's instances in messages: rows, images or arrays."""
     return "images" if interface.takes == "pictures" else interface.takes
 
 
-def expected(interface: ModelInterface) -> str:
+def describe_expected_instance(interface: ModelInterface) -> str:
     """Describe a valid instance of the model, to follow "expected" in an error message."""
     if interface.takes == "rows":
         return f"a row with the columns {listed([column.name for column in interface.columns])}"
@@ -67,12 +67,13 @@ def expected(interface: ModelInterface) -> str:
     return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}{alternative}"
 
 
-def not_taken(interface: ModelInterface, what: str) -> InputInvalid:
+def make_wrong_input_error(interface: ModelInterface, what: str) -> InputInvalid:
     """Return the error for a kind of input that a model does not take. `what` names that kind, such as "images"."""
-    may_be_pixels = what == "images" and interface.x_range is None and is_like_picture(interface.shape)
+    may_be_pixels = what == "images" and interface.x_range is None and is_like_image(interface.shape)
     remedy = (
         ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task" if may_be_pixels else ""
     )
     return InputInvalid(
-        f"task {interface.task} does not take {what}: expected {expected(interface)}{remedy}", code=OTHER_TYPE
+        f"task {interface.task} does not take {what}: expected {describe_expected_instance(interface)}{remedy}",
+        code=WRONG_INPUT_TYPE,
     )

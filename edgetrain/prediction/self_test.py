@@ -14,17 +14,18 @@ from edgetrain import keys
 from edgetrain.contracts import GoldenTest
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, PictureInvalid, ProgramInvalid, SelfTestFailed
-from edgetrain.prediction.made_up_inputs import first_answer
+from edgetrain.prediction.made_up_inputs import find_finite_answer
 from edgetrain.prediction.onnx_model import OnnxModel
-from edgetrain.prediction.predictor import Array, Predictor
+from edgetrain.prediction.predictor import Predictor
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.support.array_types import Array
 
 Row = Sequence[int | float]
 
 
-def golden_test(folder: Path, picture: str) -> GoldenTest:
-    """Record what the detector in `folder` finds in the JPEG or PNG file named `picture` there, as a test for other machines.
+def make_golden_test(folder: Path, image: str) -> GoldenTest:
+    """Record what the detector in `folder` finds in the JPEG or PNG file named `image` there, as a test for other machines.
 
     Detections close to the minimum score are left out, because another machine may not make them.
 
@@ -36,16 +37,16 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
     detector = Detector(folder)
     tolerance: float = GoldenTest.model_fields["score_tolerance"].default
     threshold = detector.spec.min_score + tolerance
-    detections = detector.detect(_picture(folder / picture), min_score=threshold)
+    detections = detector.detect(_read_image(folder / image), min_score=threshold)
     if not detections:
         raise DataInvalid(
-            f"the detector finds nothing in {picture} with a score of {threshold:.2f}: expected another image"
+            f"the detector finds nothing in {image} with a score of {threshold:.2f}: expected another image"
         )
     rows = tuple(
         (detection.label, detection.score, detection.xmin, detection.ymin, detection.xmax, detection.ymax)
         for detection in detections
     )
-    return GoldenTest(picture=picture, detections=rows, score_tolerance=tolerance)
+    return GoldenTest(picture=image, detections=rows, score_tolerance=tolerance)
 
 
 def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, delegate: str | None = None) -> Predictor:
@@ -62,10 +63,10 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
         if file.exists():
             _check_answer(model, SelfTest.model_validate_json(file.read_bytes()))
         if golden is not None and isinstance(predictor.detector, Detector):
-            _check_detections(predictor.detector, _picture(folder / golden.picture), golden)
+            _check_detections(predictor.detector, _read_image(folder / golden.picture), golden)
         elif predictor.detector is not None:
             predictor.detector.detect(np.full(predictor.interface.shape, 127, np.uint8))
-        elif (found := first_answer(model, predictor.output, predictor.interface.x_range)) is None:
+        elif (found := find_finite_answer(model, predictor.output, predictor.interface.x_range)) is None:
             raise SelfTestFailed("the self-test failed: the model's answers are not finite")
         else:
             predictor.predict(np.resize(found[0], (1, *predictor.interface.shape)))
@@ -89,7 +90,7 @@ def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
         )
 
 
-def _picture(file: Path) -> Array:
+def _read_image(file: Path) -> Array:
     from edgetrain.detection.pictures import read_picture  # imports Pillow, which functions that only publish lack
 
     return read_picture(file.read_bytes()).rgb

@@ -13,7 +13,7 @@ from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 
 
-def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple[OnnxSpec, FileEntry] | None:
+def read_attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple[OnnxSpec, FileEntry] | None:
     """Return a version's `onnx.json`, and a manifest entry for that file; None if no `model.onnx` is attached.
 
     `get` returns the bytes stored at a key.
@@ -31,13 +31,13 @@ def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple
     return record, FileEntry(name=keys.ONNX_SPEC_FILE, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
-def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
+def add_attached_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
     """Return a manifest that also lists the ONNX files attached after publication. `get` returns the bytes stored at a key.
 
     Raises:
         DataInvalid: the version's `onnx.json` is damaged.
     """
-    found = attached_onnx(manifest.task, manifest.version, get) if manifest.has_trainer else None
+    found = read_attached_onnx(manifest.task, manifest.version, get) if manifest.has_trainer else None
     if found is None:
         return manifest
     return manifest.model_copy(update={"files": (*manifest.files, *found[0].files, found[1])})
@@ -49,7 +49,7 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
     Stored signatures cover the result, so its encoding must never change.
     """
     listed = Manifest.model_validate_json(manifest)
-    attached = with_onnx(listed, get).files[len(listed.files) :]
+    attached = add_attached_onnx(listed, get).files[len(listed.files) :]
     if not attached:
         return manifest
     fields = json.loads(manifest)
@@ -59,25 +59,27 @@ def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
 
 def is_detector(manifest: Manifest) -> bool:
     """Return whether a version finds objects in images."""
-    return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _names(manifest) or manifest.trainer_min_score is not None
+    return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _collect_file_names(
+        manifest
+    ) or manifest.trainer_min_score is not None
 
 
-def needed_files(manifest: Manifest) -> list[str]:
+def list_needed_files(manifest: Manifest) -> list[str]:
     """Return the files from which a predictor is loaded and tested."""
     if manifest.has_trainer:
         return [keys.ONNX_FILE, keys.SPEC_FILE, keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE]
     described = keys.DETECTOR_FILE if is_detector(manifest) else keys.SPEC_FILE
-    tests = [keys.SELF_TEST_FILE] if keys.SELF_TEST_FILE in _names(manifest) else []
+    tests = [keys.SELF_TEST_FILE] if keys.SELF_TEST_FILE in _collect_file_names(manifest) else []
     return [keys.MODEL_FILE, described, *tests, *([manifest.golden.picture] if manifest.golden else [])]
 
 
-def unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
+def explain_unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
     """Return why endpoints, or devices, cannot run a version, or None. `manifest` has to come from `add_attached_onnx`."""
-    names, version = _names(manifest), f"version {manifest.version} of task {manifest.task!r}"
+    names, version = _collect_file_names(manifest), f"version {manifest.version} of task {manifest.task!r}"
     command = f"rollout FILE.py {manifest.version}" if on_devices else f"promote FILE.py --version {manifest.version}"
     if manifest.has_trainer and keys.ONNX_FILE not in names:
         return without_onnx(version, f"name its file: `edgetrain models {command}`")
-    if missing := [name for name in needed_files(manifest) if name not in names]:
+    if missing := [name for name in list_needed_files(manifest) if name not in names]:
         return f"{version} has no {' and no '.join(missing)}, so it cannot be run"
     return None
 
@@ -88,9 +90,9 @@ def check_usable(manifest: Manifest, *, on_devices: bool = False) -> None:
     Raises:
         ModelNotFound: they cannot.
     """
-    if (why := unusable(manifest, on_devices=on_devices)) is not None:
+    if (why := explain_unusable(manifest, on_devices=on_devices)) is not None:
         raise ModelNotFound(why)
 
 
-def _names(manifest: Manifest) -> set[str]:
+def _collect_file_names(manifest: Manifest) -> set[str]:
     return {entry.name for entry in manifest.files}

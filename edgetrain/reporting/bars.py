@@ -21,7 +21,7 @@ from edgetrain.reporting.charts import (
 from edgetrain.reporting.markup import Markup, element
 
 #: With more bars than this a line would show the same.
-MOST_BARS: Final = 100
+MAX_BARS: Final = 100
 
 
 @dataclass(frozen=True, kw_only=True)

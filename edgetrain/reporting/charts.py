@@ -12,7 +12,7 @@ Item = TypeVar("Item")
 WIDTH, HEIGHT = 340, 220
 LEFT, RIGHT, TOP, BOTTOM = 46, 12, 12, 34
 #: More points than this would be less than a pixel apart.
-MOST_POINTS: Final = 400
+MAX_POINTS: Final = 400
 #: Dashes of the lines by their position in a chart. The style sheet sets the colours (`line-0`, ...).
 DASHES: Final = (None, "6 3", "2 2.5", "9 3 2 3", "1 3", "12 4", "4 2 1 2 1 2", "7 2 2 2")
 MARKS: Final = ("circle", "square", "triangle", "diamond", "cross", "plus", "circle", "square")
@@ -107,7 +107,7 @@ def ticks(low: float, high: float, wanted: int = 5) -> list[float]:
     return [round(index * step, 10) for index in range(first, max(last, first + 1) + 1)]
 
 
-def thinned(items: Sequence[Item], most: int = MOST_POINTS) -> list[Item]:
+def thinned(items: Sequence[Item], most: int = MAX_POINTS) -> list[Item]:
     """Return at most about `most` items, including the first and the last."""
     every = max(1, -(-len(items) // most))
     kept = list(items[::every])

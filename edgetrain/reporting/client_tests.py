@@ -7,7 +7,7 @@ from edgetrain.history.facts import RoundFacts, RunFacts
 from edgetrain.reporting import numbers
 from edgetrain.reporting.charts import Band, Chart, Line, draw, thinned
 from edgetrain.reporting.markup import Markup, element, folded, table
-from edgetrain.reporting.sections import MOST_ROUNDS, section, shown_of
+from edgetrain.reporting.sections import MAX_ROUNDS, section, shown_of
 
 PERSONAL = " Each client also has a model of its own; the charts with bands are those of the global model."
 
@@ -109,7 +109,7 @@ def _spread_table(name: str, rounds: Sequence[RoundFacts]) -> Markup:
             *(numbers.metric(name, value) for value in (spread.p10, spread.p50, spread.p90, spread.worst)),
             spread.worst_client,
         ]
-        for round_ in thinned(rounds, MOST_ROUNDS)
+        for round_ in thinned(rounds, MAX_ROUNDS)
         if (spread := round_.spread.get(name)) is not None
     ]
-    return table(f"{name} over clients{shown_of(len(rounds), MOST_ROUNDS)}", columns, rows, numbers=range(5))
+    return table(f"{name} over clients{shown_of(len(rounds), MAX_ROUNDS)}", columns, rows, numbers=range(5))

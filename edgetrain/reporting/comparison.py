@@ -16,7 +16,7 @@ from edgetrain.reporting.page import badges, document
 from edgetrain.reporting.sections import section
 
 #: As many lines as there are different dashes and marks.
-MOST_RUNS: Final = len(DASHES)
+MAX_RUNS: Final = len(DASHES)
 PASSES: Final = "epochs over all data"
 PRIVATE: Final = "private"
 CONTENTS: Final = {"curves": "Curves", "results": "Results", "differ": "Differences", "cost": "Cost"}

@@ -3,7 +3,7 @@
 from edgetrain.history.facts import RunFacts
 from edgetrain.reporting.charts import thinned
 from edgetrain.reporting.markup import Markup, element, table
-from edgetrain.reporting.sections import MOST_ROUNDS, section, shown_of
+from edgetrain.reporting.sections import MAX_ROUNDS, section, shown_of
 
 
 def device_metrics(facts: RunFacts) -> Markup | None:
@@ -13,7 +13,7 @@ def device_metrics(facts: RunFacts) -> Markup | None:
     reports = [round_.reported for round_ in facts.rounds if round_.reported is not None]
     rows: list[list[object]] = [
         [one.round, *((len(one.devices), f"{one.examples:,}") if one.metrics else ("", "")), "; ".join(one.remarks())]
-        for one in thinned(reports, MOST_ROUNDS)
+        for one in thinned(reports, MAX_ROUNDS)
     ]
     lead = (
         "Devices measure each model on examples that they have held out, and send "
@@ -21,7 +21,7 @@ def device_metrics(facts: RunFacts) -> Markup | None:
         "devices have other test examples."
     )
     columns = ["round", "devices", "test examples", "remarks"]
-    caption = "Devices' metrics" + shown_of(len(reports), MOST_ROUNDS)
+    caption = "Devices' metrics" + shown_of(len(reports), MAX_ROUNDS)
     return section(
         "devices",
         "Devices' metrics",

@@ -74,7 +74,7 @@ def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
         verdict.warning(facts.verdict),
         figures(_figures(facts, cost.dollars)),
     ]
-    return document(f"Run {facts.run_id}", heading, present, body, has_pictures=bool(pictures))
+    return document(f"Run {facts.run_id}", heading, present, body, has_images=bool(pictures))
 
 
 def _report_evaluation(facts: RunFacts) -> str:
@@ -117,19 +117,19 @@ def _pictures(facts: RunFacts, files: Mapping[int, bytes] | None) -> Markup | No
     if worst is None or not worst.pictures:
         return None
     if files is not None:
-        return seen_pictures.seen(worst.pictures, worst.pictures_of, files, facts.spec.labels)
-    where = f"A stored report has no images. To write one with the worst {worst.pictures_of} images:"
+        return seen_pictures.seen(worst.pictures, worst.images_of, files, facts.spec.labels)
+    where = f"A stored report has no images. To write one with the worst {worst.images_of} images:"
     command = work.command(f"edgetrain report {facts.run_id}")
     return sections.section("pictures", seen_pictures.TITLE, element("p", where, class_="lead"), command)
 
 
-def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_pictures: bool = False) -> str:
+def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_images: bool = False) -> str:
     """Build a whole page: its head with the policy, a link that skips the contents, and the sections. Images are embedded."""
     links = [element("li", element("a", text, href=f"#{name}")) for name, text in contents.items()]
     head = element(
         "head",
         element("meta", charset="utf-8"),
-        element("meta", http_equiv="Content-Security-Policy", content=policy(has_pictures=has_pictures)),
+        element("meta", http_equiv="Content-Security-Policy", content=policy(has_images=has_images)),
         element("meta", name="viewport", content="width=device-width, initial-scale=1"),
         element("meta", name="generator", content=f"edgetrain {__version__}"),
         element("meta", name="referrer", content="no-referrer"),

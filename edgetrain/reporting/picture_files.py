@@ -15,17 +15,17 @@ from edgetrain.reporting.png import png
 from edgetrain.stores.base import ObjectStore
 
 #: Larger images are embedded at half their size, or less.
-MOST_PIXELS: Final = 400
+MAX_PIXELS: Final = 400
 #: safetensors' type for stored images: bytes of red, green and blue.
 PIXELS: Final = "U8"
 CHANNELS: Final = 3
 
 
-def read_pictures(store: ObjectStore, index: DataIndex, results: RunQuality | ScoredModel) -> dict[int, bytes]:
+def read_images(store: ObjectStore, index: DataIndex, results: RunQuality | ScoredModel) -> dict[int, bytes]:
     """Return a model's worst images as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
-    pictures = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
-    file = index.test if results.pictures_of == "test" else index.validation
-    stored = store.find(file.key) if pictures and file is not None else None
+    images = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
+    file = index.test if results.images_of == "test" else index.validation
+    stored = store.find(file.key) if images and file is not None else None
     if stored is None:
         return {}
     source = store.open(stored.key, version_id=stored.version_id, size=stored.size)
@@ -33,22 +33,22 @@ def read_pictures(store: ObjectStore, index: DataIndex, results: RunQuality | Sc
     if x is None or x.dtype != PIXELS or len(x.shape) != 1 + CHANNELS or x.shape[-1] != CHANNELS:
         return {}
     files = {}
-    for row in (picture.row for picture in pictures if picture.row < x.shape[0]):
+    for row in (image.row for image in images if image.row < x.shape[0]):
         pixels = bytearray(prod(x.shape[1:]))
         source.read_into(x.begin + row * len(pixels), memoryview(pixels))
         files[row] = png(_reduced(np.frombuffer(pixels, np.uint8).reshape(x.shape[1:])))
     return files
 
 
-def pictures_of(data: ObjectStore, facts: RunFacts) -> dict[int, bytes]:
+def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, bytes]:
     """Read a run's worst images. The report that a run stores has none: erasing a client could not remove them from it."""
     worst = facts.quality
-    return {} if worst is None else read_pictures(data, facts.data, worst)
+    return {} if worst is None else read_images(data, facts.data, worst)
 
 
 def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
-    """Return an image with at most MOST_PIXELS on each side, as the means of squares of pixels."""
-    step = min(-(-max(rgb.shape[:2]) // MOST_PIXELS), *rgb.shape[:2])
+    """Return an image with at most MAX_PIXELS on each side, as the means of squares of pixels."""
+    step = min(-(-max(rgb.shape[:2]) // MAX_PIXELS), *rgb.shape[:2])
     height, width = (side // step for side in rgb.shape[:2])
     squares = rgb[: height * step, : width * step].reshape(height, step, width, step, CHANNELS)
     return np.asarray(squares.mean((1, 3)).round(), np.uint8)

@@ -27,8 +27,8 @@ from edgetrain.reporting import prices
 from edgetrain.reporting.capacity import Capacity, Training, capacity_warnings
 from edgetrain.reporting.costs import LONGEST_STEP, kept_bytes, lines_of
 from edgetrain.reporting.forecast import Duration, Work, forecast
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import examples_trained
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.stores.base import read_verified
 from edgetrain.stores.current_task import file_of
 from edgetrain.support.architectures import Architecture
@@ -278,7 +278,9 @@ def _measured(
     """Train on some examples of the `test` set, or on generated ones, on this machine. Returns the seconds for one example in one pass."""
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
-    examples = _generated(spec) if test is None else weights.views(read_verified(stores.data, test.key, test.sha256))
+    examples = (
+        _generated(spec) if test is None else weights.decode_as_views(read_verified(stores.data, test.key, test.sha256))
+    )
     few = {name: array[: _measured_examples(spec)] for name, array in examples.items()}
     trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
     x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
@@ -297,7 +299,7 @@ def _measured(
         }
         settings, deadline = settings.model_copy(update=brief), time.time() + BRIEF_SECONDS
     began = time.perf_counter()
-    if trainer.train(weights.views(base), x, y, settings, rng, deadline=deadline).stopped:
+    if trainer.train(weights.decode_as_views(base), x, y, settings, rng, deadline=deadline).stopped:
         raise UsageError(
             f"the training time of task {spec.task} cannot be measured within a request: run one round, or use `edgetrain plan`"
         )

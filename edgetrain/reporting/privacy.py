@@ -6,7 +6,7 @@ from edgetrain.history.facts import RunFacts
 from edgetrain.reporting import numbers
 from edgetrain.reporting.charts import Chart, Line, draw
 from edgetrain.reporting.markup import Markup, element, folded, table
-from edgetrain.reporting.sections import MOST_CLIENTS, section
+from edgetrain.reporting.sections import MAX_CLIENTS, section
 
 
 def privacy(facts: RunFacts) -> Markup | None:
@@ -94,7 +94,7 @@ def drawn_clients(facts: RunFacts) -> Markup:
         ((client, taken.drawn) for client, taken in facts.participation.items()), key=lambda row: (-row[1], row[0])
     )
     title = "Clients, the most often drawn first" + (
-        f" ({MOST_CLIENTS} of {len(counts):,})" if len(counts) > MOST_CLIENTS else ""
+        f" ({MAX_CLIENTS} of {len(counts):,})" if len(counts) > MAX_CLIENTS else ""
     )
     return section(
         "participation",
@@ -105,5 +105,5 @@ def drawn_clients(facts: RunFacts) -> Markup:
             + (f"; the data have {len(facts.data.clients):,}." if facts.data.clients else "."),
             class_="lead",
         ),
-        folded("Table of the clients", table(title, ["client", "selected"], counts[:MOST_CLIENTS], numbers=[1])),
+        folded("Table of the clients", table(title, ["client", "selected"], counts[:MAX_CLIENTS], numbers=[1])),
     )

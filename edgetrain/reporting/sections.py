@@ -8,16 +8,16 @@ from edgetrain.contracts import Refusal, metric_of
 from edgetrain.contracts.metrics import CONSTANT_AP50, heading_of, means_words
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.reporting import numbers
-from edgetrain.reporting.bars import MOST_BARS, Bars, draw_bars
+from edgetrain.reporting.bars import MAX_BARS, Bars, draw_bars
 from edgetrain.reporting.charts import Chart, Line, draw, thinned
 from edgetrain.reporting.markup import Markup, element, facts_list, folded, table
 
 #: Rows of a table. The report says how many it leaves out; the records have them.
-MOST_ROUNDS: Final = 250
-MOST_CLIENTS: Final = 250
+MAX_ROUNDS: Final = 250
+MAX_CLIENTS: Final = 250
 #: Devices that were late once hardly ever count if at most this share of at least so many further tickets does.
 HARDLY_EVER, MIN_RETRIED = 0.2, 5
-MOST_REFUSALS: Final = 100
+MAX_REFUSALS: Final = 100
 MEANS: Final = (
     "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. For an F1 score or an AUC, "
     "it differs from the value for all test examples together, which a trainer gets by returning its answers from predict."
@@ -48,7 +48,7 @@ def learning(facts: RunFacts) -> Markup:
     charts += [draw(_figure_chart(name, rounds), f"chart-own-{index}") for index, name in enumerate(figures)]
     headings = [heading_of(name, means) for name in (*metrics, "loss")]
     columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
-    rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MOST_ROUNDS)]
+    rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MAX_ROUNDS)]
     if facts.is_private:  # only the metrics
         columns, rows = columns[: len(metrics) + 2], [row[: len(metrics) + 2] for row in rows]
     return section(
@@ -60,7 +60,7 @@ def learning(facts: RunFacts) -> Markup:
         folded(
             "Table of the rounds",
             table(
-                "Rounds" + shown_of(len(rounds), MOST_ROUNDS),
+                "Rounds" + shown_of(len(rounds), MAX_ROUNDS),
                 columns,
                 rows,
                 numbers=range(len(columns)),
@@ -165,7 +165,7 @@ def participation(facts: RunFacts) -> Markup:
     by_round = Bars(
         title="Updates by round",
         description=f"Accepted and refused updates of each round. {_added(facts)}",
-        values=[(round_.accepted, len(round_.refused)) for round_ in thinned(facts.rounds, MOST_BARS)],
+        values=[(round_.accepted, len(round_.refused)) for round_ in thinned(facts.rounds, MAX_BARS)],
         x_title="rounds",
     )
     by_client = Bars(
@@ -189,7 +189,7 @@ def participation(facts: RunFacts) -> Markup:
         folded(
             "Table of the clients",
             table(
-                "Clients, those with refused updates first" + shown_of(len(taken), MOST_CLIENTS),
+                "Clients, those with refused updates first" + shown_of(len(taken), MAX_CLIENTS),
                 columns,
                 [_client_row(*entry) for entry in _worst_first(taken.items())],
                 numbers=range(1, 6),
@@ -229,11 +229,11 @@ def _by_client(taken: Mapping[str, Participation]) -> list[tuple[int, int]]:
         ((participation.accepted, participation.refused) for participation in taken.values()),
         key=lambda pair: (-sum(pair), pair),
     )
-    return counts[:: max(1, -(-len(counts) // MOST_BARS))]
+    return counts[:: max(1, -(-len(counts) // MAX_BARS))]
 
 
 def _worst_first(clients: Iterable[tuple[str, Participation]]) -> list[tuple[str, Participation]]:
-    return sorted(clients, key=lambda entry: (-entry[1].refused, entry[0]))[:MOST_CLIENTS]
+    return sorted(clients, key=lambda entry: (-entry[1].refused, entry[0]))[:MAX_CLIENTS]
 
 
 def _client_row(client: str, participation: Participation) -> list[object]:
@@ -264,11 +264,11 @@ def refusals(facts: RunFacts) -> Markup:
         ),
         facts_list((error, numbers.counted(count, "update")) for error, count in reasons.most_common()),
         table(
-            "Refused updates with reasons" + shown_of(len(refused), MOST_REFUSALS),
+            "Refused updates with reasons" + shown_of(len(refused), MAX_REFUSALS),
             columns,
             [
                 [refusal.round, refusal.client, element("code", refusal.error), refusal.message]
-                for refusal in refused[:MOST_REFUSALS]
+                for refusal in refused[:MAX_REFUSALS]
             ],
             numbers=[0],
         ),

@@ -15,14 +15,14 @@ TITLE: Final = "Detections"
 #: Size of a drawing, for images of any size.
 SIDE: Final = 288
 #: A caption with more objects than this counts them by class.
-MOST_NAMED: Final = 4
+MAX_NAMED: Final = 4
 
 
 def seen(
     pictures: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
 ) -> Markup | None:
     """Build the section; None if there are no `files` of the images."""
-    shown = [picture for picture in pictures if picture.row in files]
+    shown = [image for image in pictures if image.row in files]
     if not shown:
         return None
     which = f"The {numbers.counted(len(shown), f'{part} image')} with most missed objects and wrong boxes"
@@ -38,7 +38,7 @@ def seen(
             _key("found", "detections"),
             class_="lead",
         ),
-        element("div", [_figure(picture, part, files[picture.row], labels) for picture in shown], class_="charts seen"),
+        element("div", [_figure(image, part, files[image.row], labels) for image in shown], class_="charts seen"),
     )
 
 
@@ -52,20 +52,20 @@ def _key(kind: str, text: str) -> Markup:
     return element("span", sample, " ", text, class_="sampled")
 
 
-def _figure(picture: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
-    truths = _names_of(labels, picture.truths, scores=False)
-    detected = _names_of(labels, picture.found, scores=True)
+def _figure(image: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
+    truths = _names_of(labels, image.truths, scores=False)
+    detected = _names_of(labels, image.found, scores=True)
     drawing = element(
         "svg",
         element("image", href=embed_png(file), width=SIDE, height=SIDE, preserveAspectRatio="none"),
-        [_box(row, "truth") for row in picture.truths],
-        [_box(row, "found") for row in picture.found],
+        [_box(row, "truth") for row in image.truths],
+        [_box(row, "found") for row in image.found],
         viewBox=f"0 0 {SIDE} {SIDE}",
         role="img",
-        aria_label=f"{part.capitalize()} image {picture.row}. Correct: {truths}. Detected: {detected}.",
+        aria_label=f"{part.capitalize()} image {image.row}. Correct: {truths}. Detected: {detected}.",
     )
-    errors = [element("strong", f"{picture.missed} missed, {picture.wrong} wrong"), element("br")]
-    caption = [None if picture.missed is None else errors, "Correct: ", truths, element("br"), "Detected: ", detected]
+    errors = [element("strong", f"{image.missed} missed, {image.wrong} wrong"), element("br")]
+    caption = [None if image.missed is None else errors, "Correct: ", truths, element("br"), "Detected: ", detected]
     return element("figure", drawing, element("figcaption", caption))
 
 
@@ -82,7 +82,7 @@ def _outline(kind: str, x: float, y: float, width: float, height: float) -> Mark
 
 def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores: bool) -> str:
     names = [labels[int(row[0])] if 0 <= row[0] < len(labels) else f"class {row[0]:g}" for row in rows]
-    if len(rows) > MOST_NAMED:
+    if len(rows) > MAX_NAMED:
         names = [f"{count}\u00a0{name}" for name, count in Counter(names).most_common()]
     elif scores:
         names = [f"{name} ({100 * row[1]:.0f}\u00a0%)" for name, row in zip(names, rows, strict=True)]

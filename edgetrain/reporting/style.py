@@ -73,8 +73,8 @@ code{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,monospace;font-size:
 """
 
 
-def policy(*, has_pictures: bool = False) -> str:
+def policy(*, has_images: bool = False) -> str:
     """Return the page's content security policy: it allows only this style sheet and embedded images."""
     digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
-    pictures = "img-src data:; " if has_pictures else ""
-    return f"default-src 'none'; {pictures}style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"
+    images = "img-src data:; " if has_images else ""
+    return f"default-src 'none'; {images}style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"

@@ -9,7 +9,7 @@ from edgetrain.reporting.markup import Markup, element, table
 from edgetrain.reporting.sections import section, shown_of
 
 TITLE: Final = "How good it is"
-MOST_CLASSES: Final = 250
+MAX_CLASSES: Final = 250
 
 
 def warning(verdict: Verdict | None) -> Markup | None:
@@ -52,11 +52,11 @@ def _by_class(quality: Quality) -> Markup:
 
     rows = [
         row(name, counts, None if training is None else training.classes.get(name))
-        for name, counts in worst_first(test)[:MOST_CLASSES]
+        for name, counts in worst_first(test)[:MAX_CLASSES]
     ]
     caption = f"At the threshold {quality.min_score:g}, the worst class first"
     return table(
-        caption + shown_of(len(test.classes), MOST_CLASSES),
+        caption + shown_of(len(test.classes), MAX_CLASSES),
         columns,
         [*rows, row("all classes", test, training)],
         numbers=range(1, len(columns)),

@@ -17,12 +17,12 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import CachedSource
 from edgetrain.federated.privacy.clipping import count_unclipped
-from edgetrain.federated.protocol.formats import rules_of, update_format_of
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.formats import get_update_format, make_update_rules
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.strategies import Rule, get_rule
 from edgetrain.federated.sums.aggregation import Sink, TileSum, Update, UpdateRules
 from edgetrain.federated.sums.combining import combine_updates
-from edgetrain.rounds.shared import RoundStores, read_exchanged
+from edgetrain.rounds.shared import RoundStores, read_exchanged_spec
 from edgetrain.stores.base import ObjectStore, Written, read_record, write_record
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.stores.strategy_code import read_strategy_code
@@ -40,7 +40,7 @@ def aggregate_tile(stores: RoundStores, request: AggregateTileRequest) -> dict[s
     try:
         result = read_record(stores.runs, key, TileResult)
     except ObjectNotFound:
-        result = _aggregate(stores, request)
+        result = _aggregate_and_store(stores, request)
         # The result is written last, so an attempt that finds it does not need the state table.
         for refusal in result.refused:
             stores.measures.add("AggregateTileRefused", reason=refusal.error)
@@ -49,27 +49,27 @@ def aggregate_tile(stores: RoundStores, request: AggregateTileRequest) -> dict[s
     return {"tile": request.tile, "accepted": len(result.accepted), "refused": len(result.refused)}
 
 
-def _aggregate(stores: RoundStores, request: AggregateTileRequest) -> TileResult:
+def _aggregate_and_store(stores: RoundStores, request: AggregateTileRequest) -> TileResult:
     """Compute the tile's output, store it, and return the tile's record, which the caller writes."""
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed = read_record(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
-    tile = _tile_of(sealed, request.tile)
-    spec = read_exchanged(stores, run)
+    tile = _get_tile(sealed, request.tile)
+    spec = read_exchanged_spec(stores, run)
     receipts = sealed.accepted[tile.start : tile.stop]
     stores.measures.add("AggregateTileBytes", sum(receipt.size for receipt in receipts))
     key = keys.combined_range if run.input.strategy.is_robust else keys.partial_sum
     writer = stores.runs.writer(key(run.run_id, request.round, tile.index))
     try:
         code = read_strategy_code(stores.models, run.input.strategy) if run.input.strategy.is_robust else b""
-        summed = make_tile(stores.runs, run, cohort, sealed, tile, spec, writer, code)
+        summed = compute_tile(stores.runs, run, cohort, sealed, tile, spec, writer, code)
         written = writer.finish()
     finally:
         writer.abort()
-    return _result(run, cohort, tile, receipts, summed, written)
+    return _build_tile_result(run, cohort, tile, receipts, summed, written)
 
 
-def make_tile(
+def compute_tile(
     store: ObjectStore,
     run: RunRecord,
     cohort: Cohort,
@@ -96,19 +96,19 @@ def make_tile(
     # Imported late: only sums need the engine in C, and not the start of every function.
     from edgetrain.runtime.native.sums import fastest_sums
 
-    terms = terms_of(run, cohort)
-    rules = rules_of(terms, spec, cohort.base.sha256)
+    terms = make_round_terms(run, cohort)
+    rules = make_update_rules(terms, spec, cohort.base.sha256)
     if run.input.strategy.is_robust:
-        return _combine_tile(store, get_rule(run.input.strategy, code, cohort.round), rules, sealed, tile, sink)
-    updates = _updates(store, sealed.accepted[tile.start : tile.stop])
-    return update_format_of(terms).sum(updates, rules, run.input.strategy.weighting, sink, store.ahead, fastest_sums())
+        return _apply_robust_rule(store, get_rule(run.input.strategy, code, cohort.round), rules, sealed, tile, sink)
+    updates = _open_updates(store, sealed.accepted[tile.start : tile.stop])
+    return get_update_format(terms).sum(updates, rules, run.input.strategy.weighting, sink, store.ahead, fastest_sums())
 
 
-def _combine_tile(
+def _apply_robust_rule(
     store: ObjectStore, rule: Rule, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
     """Apply the rule to all updates, on the tile's range of the parameters. Return which of the tile's own updates were accepted."""
-    updates, parameters = _updates(store, sealed.accepted), sum(spec.size for spec in rules.specs)
+    updates, parameters = _open_updates(store, sealed.accepted), sum(spec.size for spec in rules.specs)
     start, stop = (index * parameters // len(updates) for index in (tile.start, tile.stop))
     good, refused = combine_updates(updates, rules, rule, range(start, stop), sink, ahead=store.ahead)
     own = {update.client: update for update in updates[tile.start : tile.stop]}
@@ -121,14 +121,14 @@ def _combine_tile(
     )
 
 
-def _tile_of(sealed: SealedRound, index: int) -> Tile:
+def _get_tile(sealed: SealedRound, index: int) -> Tile:
     for tile in sealed.tiles:
         if tile.index == index:
             return tile
     raise DataInvalid(f"round {sealed.round} was sealed with {len(sealed.tiles)} tiles, but not tile {index}")
 
 
-def _updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
+def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
     """Open the receipts' updates. If they are small and the store is remote, each is fetched with one request and kept in memory."""
     cached = store.ahead > 0 and sum(receipt.size for receipt in receipts) <= limits.CACHED_UPDATES_BYTES
     updates = []
@@ -138,7 +138,7 @@ def _updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
     return updates
 
 
-def _result(
+def _build_tile_result(
     run: RunRecord, cohort: Cohort, tile: Tile, receipts: Sequence[Receipt], summed: TileSum, written: Written
 ) -> TileResult:
     kinds = {receipt.client: receipt.kind for receipt in receipts}

@@ -11,11 +11,11 @@ from edgetrain.judging.comparison import is_worse
 from edgetrain.stores.base import ObjectStore, read_record
 
 #: Without a validation set, the test set is split: odd rows choose the best round, and even rows give the reported metrics.
-CHOOSING: Final = slice(1, None, 2)
-REPORTING: Final = slice(0, None, 2)
+VALIDATION_HALF: Final = slice(1, None, 2)
+TEST_HALF: Final = slice(0, None, 2)
 
 
-def choose_best(runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float]) -> BestRound:
+def choose_best_round(runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float]) -> BestRound:
     """Return the best round up to round `number`, whose validation metrics are `validation`. In a tie, the later round wins."""
     metric = main_metric(validation)
     current = BestRound(round=number, metric=metric, value=validation[metric])

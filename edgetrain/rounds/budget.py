@@ -6,12 +6,12 @@ from edgetrain.contracts.records import is_remote
 from edgetrain.history.facts import CountedRound
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import dollars_of_round
-from edgetrain.rounds.shared import RoundStores, read_exchanged
+from edgetrain.rounds.shared import RoundStores, read_exchanged_spec
 from edgetrain.stores.base import read_record
 from edgetrain.support.function_memory import FunctionMemory
 
 
-def cost_of_round(stores: RoundStores, run: RunRecord, closed: ClosedRound, evaluated_at: float) -> RoundCost:
+def compute_running_cost(stores: RoundStores, run: RunRecord, closed: ClosedRound, evaluated_at: float) -> RoundCost:
     """Return the cost of the round whose model was just evaluated, and the run's total so far."""
     sealed = read_record(stores.runs, keys.sealed_round(run.run_id, closed.round), SealedRound)
     accepted = {entry.client for entry in closed.updates}
@@ -37,7 +37,7 @@ def cost_of_round(stores: RoundStores, run: RunRecord, closed: ClosedRound, eval
     if closed.round > 1:
         last = read_record(stores.runs, keys.evaluated_round(run.run_id, closed.round - 1), EvaluatedRound)
         spent_before = 0.0 if last.cost is None else last.cost.run_dollars
-    dollars = dollars_of_round(work, run.input, read_exchanged(stores, run).model_bytes)
+    dollars = dollars_of_round(work, run.input, read_exchanged_spec(stores, run).model_bytes)
     return RoundCost(
         round_dollars=dollars,
         run_dollars=spent_before + dollars,

@@ -32,12 +32,18 @@ from edgetrain.contracts.records import is_remote
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.next_model import make_next_model
-from edgetrain.federated.schedules import server_rate
+from edgetrain.federated.schedules import get_server_rate
 from edgetrain.federated.strategies import get_strategy, state_names
-from edgetrain.rounds.masked_rounds import fetch_masks, without_masks
-from edgetrain.rounds.participants import KINDS, awaited_in
-from edgetrain.rounds.private_round import Seeds, noise_of, privacy_spent, secret_of, weight_of
-from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged, require_quorum
+from edgetrain.rounds.masked_rounds import fetch_mask_sum, unmask_partial_sums
+from edgetrain.rounds.participants import PARTICIPANTS_BY_KIND, get_awaited_participants
+from edgetrain.rounds.private_round import (
+    OpenSeedStore,
+    build_noise_sources,
+    choose_sum_divisor,
+    compute_spent_privacy,
+    read_round_secret,
+)
+from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged_spec, require_quorum
 from edgetrain.stores.base import ObjectWriter, open_verified, read_digested, read_record, write_record
 from edgetrain.stores.run_history import last_updates, read_run_record
 from edgetrain.stores.strategy_code import read_strategy_code
@@ -47,7 +53,7 @@ REQUESTS_AT_ONCE = 16
 
 
 def close_round(
-    stores: RoundStores, request: RoundRequest, *, clock: Clock = time.time, seeds: Seeds | None = None
+    stores: RoundStores, request: RoundRequest, *, clock: Clock = time.time, seeds: OpenSeedStore | None = None
 ) -> dict[str, int]:
     """Write the next global model, the strategy's state and the round's record, once.
 
@@ -63,16 +69,18 @@ def close_round(
     try:
         closed = read_record(stores.runs, key, ClosedRound)
     except ObjectNotFound:
-        closed = write_record(stores.runs, key, _close(stores, seeds, request, clock))
+        closed = write_record(stores.runs, key, _compute_closed_round(stores, seeds, request, clock))
         stores.measures.add("CloseRoundUpdates", len(closed.updates))
         stores.measures.add("CloseRoundExamples", closed.examples)
         for refusal in closed.refused:
             stores.measures.add("CloseRoundRefused", reason=refusal.error)
-    _settle_devices(stores, request.run_id, closed)
+    _record_device_outcomes(stores, request.run_id, closed)
     return {"updates": len(closed.updates), "examples": closed.examples, "refused": len(closed.refused)}
 
 
-def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, clock: Clock) -> ClosedRound:
+def _compute_closed_round(
+    stores: RoundStores, seeds: OpenSeedStore | None, request: RoundRequest, clock: Clock
+) -> ClosedRound:
     """Check the quorum, write the next global model and the strategy's state, and return the round's record."""
     run, run_sha256 = read_digested(stores.runs, keys.run_record(request.run_id), RunRecord)
     cohort, cohort_sha256 = read_digested(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
@@ -86,27 +94,27 @@ def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, cloc
         read_record(stores.runs, keys.tile_result(run.run_id, request.round, tile.index), TileResult)
         for tile in sealed.tiles
     ]
-    accepted, refused = counted(sealed, results)
+    accepted, refused = list_accepted_and_refused(sealed, results)
     quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in refused))
     require_quorum(len(accepted), refused, quorum, request.round)
-    spec = read_exchanged(stores, run)
-    masks = fetch_masks(stores, run, cohort, sealed, accepted, spec)
-    secret = secret_of(stores.runs, seeds, cohort)
-    next_model, state = _next_model(stores, run, cohort, spec, results, masks, last, secret)
+    spec = read_exchanged_spec(stores, run)
+    masks = fetch_mask_sum(stores, run, cohort, sealed, accepted, spec)
+    secret = read_round_secret(stores.runs, seeds, cohort)
+    next_model, state = _write_next_model(stores, run, cohort, spec, results, masks, last, secret)
     if run.client.has_state:
         this_round = {
             one.client: CountedUpdate(round=cohort.round, sha256=one.sha256)
             for one in accepted
-            if KINDS[one.kind].are_known_to_run
+            if PARTICIPANTS_BY_KIND[one.kind].are_known_to_run
         }
         clients = last_updates(stores.runs, run, cohort.round - 1) | this_round
         write_record(stores.runs, keys.counted_updates(run.run_id, cohort.round), CountedUpdates(clients=clients))
     return ClosedRound(
-        **made_from(cohort, accepted, refused),
+        **build_provenance_fields(cohort, accepted, refused),
         next=next_model,
         closed_at=clock(),
         state=state,
-        privacy=privacy_spent(run, cohort, results, secret),
+        privacy=compute_spent_privacy(run, cohort, results, secret),
         previous_sha256=previous_sha256,
         cohort_sha256=cohort_sha256,
         sealed_sha256=sealed_sha256,
@@ -114,7 +122,7 @@ def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, cloc
     )
 
 
-class Summed(Protocol):
+class TileOutcome(Protocol):
     """The result of a tile: the updates that were added, and those that were refused."""
 
     @property
@@ -124,7 +132,9 @@ class Summed(Protocol):
     def refused(self) -> tuple[Refusal, ...]: ...
 
 
-def counted(sealed: SealedRound, tiles: Iterable[Summed]) -> tuple[list[Receipt], tuple[Refusal, ...]]:
+def list_accepted_and_refused(
+    sealed: SealedRound, tiles: Iterable[TileOutcome]
+) -> tuple[list[Receipt], tuple[Refusal, ...]]:
     """Return the receipts of the updates that the tiles accepted, and all refusals, both from sealing and from the tiles."""
     results = tuple(tiles)
     summed = {client for result in results for client in result.accepted}
@@ -132,21 +142,23 @@ def counted(sealed: SealedRound, tiles: Iterable[Summed]) -> tuple[list[Receipt]
     return accepted, (*sealed.refused, *(refusal for result in results for refusal in result.refused))
 
 
-def made_from(cohort: Cohort, accepted: Sequence[Receipt], refused: tuple[Refusal, ...]) -> dict[str, Any]:
+def build_provenance_fields(
+    cohort: Cohort, accepted: Sequence[Receipt], refused: tuple[Refusal, ...]
+) -> dict[str, Any]:
     """Return the fields of a round's record that describe what its model was made from."""
     return {
         "round": cohort.round,
         "base": cohort.base,
-        "updates": tuple(entry_of(receipt) for receipt in accepted),
+        "updates": tuple(build_update_entry(receipt) for receipt in accepted),
         "refused": refused,
         "examples": sum(receipt.num_examples for receipt in accepted),
-        "train_loss": mean_loss(accepted),
-        "train_metrics": mean_train_metrics(accepted),
+        "train_loss": average_train_loss(accepted),
+        "train_metrics": average_train_metrics(accepted),
         "started_at": cohort.started_at,
     }
 
 
-def _next_model(
+def _write_next_model(
     stores: RoundStores,
     run: RunRecord,
     cohort: Cohort,
@@ -164,8 +176,8 @@ def _next_model(
         for result in results
     ]
     code = read_strategy_code(stores.models, run.input.strategy)
-    strategy = get_strategy(run.input.strategy, server_rate(run, cohort), code)
-    names, weight = state_names(strategy), weight_of(cohort, sum(result.weight for result in results))
+    strategy = get_strategy(run.input.strategy, get_server_rate(run, cohort), code)
+    names, weight = state_names(strategy), choose_sum_divisor(cohort, sum(result.weight for result in results))
     with ExitStack() as stack:
 
         def open_writer(key: str) -> ObjectWriter:
@@ -177,8 +189,8 @@ def _next_model(
         arrays = {name: open_writer(keys.strategy_state(run.run_id, cohort.round, name)) for name in names}
         make_next_model(
             [
-                *without_masks(stores.runs, partials, masks, cohort.number_format),
-                *noise_of(run, cohort, spec, secret),
+                *unmask_partial_sums(stores.runs, partials, masks, cohort.number_format),
+                *build_noise_sources(run, cohort, spec, secret),
             ],
             open_verified(stores.runs, cohort.base.key, cohort.base.sha256),
             spec.weights,
@@ -186,12 +198,12 @@ def _next_model(
             cohort.number_format,
             strategy,
             model.write,
-            state=_last_state(stores, run, last, names),
+            state=_open_previous_state(stores, run, last, names),
             write_state={name: array.write for name, array in arrays.items()},
             statistics=spec.statistics,
             ranges=run.input.strategy.is_robust,
             round_number=cohort.round,
-            share=share_of(run, weight),
+            share=compute_participation_rate(run, weight),
         )
         stored = {name: array.finish().stored for name, array in arrays.items()}
         stored_model = model.finish().stored
@@ -202,18 +214,18 @@ def _next_model(
     return ModelPointer(key=stored_model.key, sha256=stored_model.sha256), pointers
 
 
-def share_of(run: RunRecord, weight: int) -> float | None:
+def compute_participation_rate(run: RunRecord, weight: int) -> float | None:
     """Return `weight`, the total weight of a round's updates, as a fraction of the weight of all clients.
 
     Returns None if the latter is unknown, as for devices when the strategy has no `population`.
     """
     strategy = run.input.strategy
     population = strategy.population if strategy.weighting == "uniform" else None
-    total = population or awaited_in(run).total_weight(weight)
+    total = population or get_awaited_participants(run).compute_total_weight(weight)
     return min(1.0, weight / total) if total else None
 
 
-def _last_state(
+def _open_previous_state(
     stores: RoundStores, run: RunRecord, last: ClosedRound | None, names: Sequence[str]
 ) -> dict[str, ByteSource] | None:
     """Return the strategy's state after the round `last`, with its checksums verified, or None before the first round."""
@@ -226,27 +238,29 @@ def _last_state(
     return {name: open_verified(stores.runs, pointers[name].key, pointers[name].sha256) for name in names}
 
 
-def mean_loss(receipts: Sequence[Receipt]) -> float | None:
+def average_train_loss(receipts: Sequence[Receipt]) -> float | None:
     """Return the mean of the clients' own training losses, weighted by examples, or None if no receipt has a loss."""
-    return _weighted_mean([(receipt.num_examples, receipt.loss) for receipt in receipts if receipt.loss is not None])
+    return _compute_weighted_mean(
+        [(receipt.num_examples, receipt.loss) for receipt in receipts if receipt.loss is not None]
+    )
 
 
-def mean_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
+def average_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
     """Return the example-weighted mean of each training metric over the clients that sent it, or None if no client sent any."""
     sent = defaultdict[str, list[tuple[int, float]]](list)
     for receipt in receipts:
         for name, value in (receipt.train_metrics or {}).items():
             sent[name].append((receipt.num_examples, value))
-    return {name: _weighted_mean(sent[name]) for name in sorted(sent)} or None
+    return {name: _compute_weighted_mean(sent[name]) for name in sorted(sent)} or None
 
 
-def _weighted_mean(values: Sequence[tuple[int, float]]) -> float | None:
+def _compute_weighted_mean(values: Sequence[tuple[int, float]]) -> float | None:
     """Return the weighted mean of pairs of weight and value, or None if there are no pairs."""
     total = sum(count for count, _ in values)
     return math.fsum(count * value for count, value in values) / total if values else None
 
 
-def entry_of(receipt: Receipt) -> UpdateEntry:
+def build_update_entry(receipt: Receipt) -> UpdateEntry:
     """Return the entry that lists an accepted update in the round's record."""
     return UpdateEntry(
         client=receipt.client,
@@ -258,7 +272,7 @@ def entry_of(receipt: Receipt) -> UpdateEntry:
     )
 
 
-def _settle_devices(stores: RoundStores, run_id: str, closed: ClosedRound) -> None:
+def _record_device_outcomes(stores: RoundStores, run_id: str, closed: ClosedRound) -> None:
     """Record the result of each device's update in the registry, once per round, and suspend devices that repeatedly send invalid ones."""
     outcomes: dict[str, Refusal | None] = {entry.client: None for entry in closed.updates if is_remote(entry.kind)}
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
@@ -271,7 +285,7 @@ def _settle_devices(stores: RoundStores, run_id: str, closed: ClosedRound) -> No
 
     def record_outcome(client: str) -> None:
         if (known := stores.tickets.checked_in(run.task, client)) is not None:
-            apply_outcome = partial(_after, round_id, outcomes[client], at, updates.get(client, {}))
+            apply_outcome = partial(_apply_round_outcome, round_id, outcomes[client], at, updates.get(client, {}))
             # The row may have expired since it was read.
             stores.tickets.check_in(run.task, client, lambda row: apply_outcome(row or known))
 
@@ -279,7 +293,9 @@ def _settle_devices(stores: RoundStores, run_id: str, closed: ClosedRound) -> No
         list(pool.map(record_outcome, outcomes))
 
 
-def _after(round_id: str, refusal: Refusal | None, at: str, update: dict[str, CountedUpdate], row: CheckIn) -> CheckIn:
+def _apply_round_outcome(
+    round_id: str, refusal: Refusal | None, at: str, update: dict[str, CountedUpdate], row: CheckIn
+) -> CheckIn:
     """Return a remote client's registry row with the outcome of a round applied, unless the row already has it.
 
     `round_id` is "run_id/round", and `refusal` is None if the update was accepted. `at` becomes the time of suspension after too many

@@ -30,21 +30,21 @@ from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.thresholds import Thresholds
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
-from edgetrain.federated.bounds import kept_by_clients
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.bounds import list_local_statistics
 from edgetrain.federated.privacy.noisy_means import compute_noisy_means
 from edgetrain.federated.privacy.origins import count_measured_clients, has_public_test
-from edgetrain.federated.strategies.client_sides import client_side_of
+from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.history.redaction import public_result
 from edgetrain.history.rounds import FinishedRound, RunHistory
-from edgetrain.rounds.best_round import CHOOSING, REPORTING, choose_best
-from edgetrain.rounds.budget import cost_of_round
+from edgetrain.rounds.best_round import TEST_HALF, VALIDATION_HALF, choose_best_round
+from edgetrain.rounds.budget import compute_running_cost
 from edgetrain.rounds.evaluate_version import evaluate_version
-from edgetrain.rounds.position import position
-from edgetrain.rounds.reported_metrics import record_reported
-from edgetrain.rounds.run_quality import read_published_weights, record_quality
+from edgetrain.rounds.position import find_run_position
+from edgetrain.rounds.reported_metrics import record_reported_metrics
+from edgetrain.rounds.run_quality import read_published_weights, record_detector_quality
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_spec, read_test_set
-from edgetrain.rounds.train_client import Programs
+from edgetrain.rounds.train_client import ProgramCache
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.runtime.metrics.assessing import assess_metrics
 from edgetrain.runtime.metrics.evaluation import infer_boxes, personal_spread_of, spread_of, thresholds_for
@@ -69,19 +69,19 @@ Model = dict[str, npt.NDArray[np.float32]]
 #: `x`, and the arrays of `y` by name.
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
 #: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
-Measure = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
+MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
 #: The round number that seeds the sample of evaluation clients. Cohorts use rounds from 1 on, so this sample is independent of them.
-SAMPLE_ROUND = 0
+EVALUATION_SAMPLE_ROUND = 0
 
 
 def evaluate_model(
     stores: RoundStores,
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     request: RoundRequest,
     *,
     clock: Clock = time.time,
-    measure: Measure | None = None,
+    measure: MeasureClients | None = None,
 ) -> RunPosition:
     """Write the round's metrics, once. Returns the run's position: its next round, and whether a fresh execution takes over.
 
@@ -93,26 +93,30 @@ def evaluate_model(
     run = read_run_record(stores.runs, request.run_id)
     if run.input.is_evaluation:
         evaluate_version(stores, programs, run, request)
-        return position(stores, run, stores.state_table.run(run.run_id))
-    record_reported(stores, run, request)
+        return find_run_position(stores, run, stores.state_table.run(run.run_id))
+    record_reported_metrics(stores, run, request)
     key = keys.evaluated_round(run.run_id, request.round)
     try:
         evaluated = read_record(stores.runs, key, EvaluatedRound)
     except ObjectNotFound:
-        evaluated = _evaluate(stores, sessions, programs, run, request.round, clock, measure)
+        evaluated = _evaluate_round(stores, sessions, programs, run, request.round, clock, measure)
         evaluated = write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
-    result = _result(stores, run, request, evaluated)
-    row = stores.state_table.change_run(run.run_id, lambda row: _after_round(row, request.round, result))
+    result = _find_latest_result(stores, run, request, evaluated)
+    row = stores.state_table.change_run(run.run_id, lambda row: _advance_run_row(row, request.round, result))
     # A later repetition gives the same answer as the first attempt.
-    position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
+    position_after = find_run_position(stores, run, row.model_copy(update={"rounds_done": request.round}))
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
-        _finish(stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure)
+        _record_final_quality(
+            stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure
+        )
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
 
 
-def _result(stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound) -> RowResult | None:
+def _find_latest_result(
+    stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound
+) -> RowResult | None:
     """Return the result of the newest round that has all its metrics. Sites and devices report a round's metrics one round later."""
     finished: FinishedRound | None = FinishedRound.of(evaluated)
     if run.is_reported:
@@ -122,20 +126,20 @@ def _result(stores: RoundStores, run: RunRecord, request: RoundRequest, evaluate
     return None if finished is None else public_result(run, finished.summary)
 
 
-def _after_round(row: RunRow, number: int, result: RowResult | None) -> RunRow:
+def _advance_run_row(row: RunRow, number: int, result: RowResult | None) -> RunRow:
     """Return the run's row with round `number` done and its `result` set. A late retry of an earlier round does not change the row."""
     results = (one for one in (row.result, result) if one is not None)
     newest = max(results, key=lambda one: one.round, default=None)
     return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
 
 
-def _finish(
+def _record_final_quality(
     stores: RoundStores,
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     run: RunRecord,
     number: int,
-    measure: Measure | None,
+    measure: MeasureClients | None,
 ) -> None:
     """Write the quality report for the model of round `number`, which the run publishes, once and only if privacy allows it."""
     key = keys.round_quality(run.run_id, number)
@@ -145,7 +149,7 @@ def _finish(
     program = programs.get(stores, run.task, run.program_id) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
     if spec.kind == "detection":
-        record_quality(stores, sessions, program, spec, run, number)
+        record_detector_quality(stores, sessions, program, spec, run, number)
         return
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
@@ -156,7 +160,9 @@ def _finish(
         if run.is_protected and not has_public_test(index):  # it publishes only its metrics
             assessment = assess_metrics(program.spec, last.metrics, index.test_examples)
         elif program.spec.reads_own_data and not has_public_test(index):
-            assessment = assess_tally(program.spec, _sum_tallies(sessions, programs, run, index, last.closed, measure))
+            assessment = assess_tally(
+                program.spec, _sum_client_tallies(sessions, programs, run, index, last.closed, measure)
+            )
         else:
             x, y = _read_test_examples(stores, program, run, index)
             assessment = assess_on(
@@ -167,75 +173,81 @@ def _finish(
     if assessment is not None:
         shown = assessment.model_copy(update={"worst": ()}) if run.is_protected else assessment
         if run.divides_test_set:  # the rows are numbered as in the whole test set
-            rows = range(index.test_examples)[REPORTING]
+            rows = range(index.test_examples)[TEST_HALF]
             shown = shown.model_copy(
                 update={"worst": tuple(one.model_copy(update={"row": rows[one.row]}) for one in shown.worst)}
             )
         write_record(stores.runs, key, RunQuality(quality=shown))
 
 
-def _sum_tallies(
+def _sum_client_tallies(
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     run: RunRecord,
     index: DataIndex,
     closed: ClosedRound,
-    measure: Measure | None,
+    measure: MeasureClients | None,
 ) -> Tally:
     """Evaluate a round's model on every client's own test set, and return the sum of the tallies (the counts behind the metrics)."""
     tests = index.client_tests
     local_tallies = (
-        tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, closed.round, closed.next, one)
+        compute_client_tally(
+            sessions.open_stores(run.run_id, one.client), programs, run, closed.round, closed.next, one
+        )
         for one in tests
     )
     return np.asarray(np.sum([*(measure(run, closed.round, closed.next, tests) if measure else local_tallies)], axis=0))
 
 
-def _evaluate(
+def _evaluate_round(
     stores: RoundStores,
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     run: RunRecord,
     number: int,
     clock: Clock,
-    measure: Measure | None,
+    measure: MeasureClients | None,
 ) -> EvaluatedRound:
     """Measure the model of round `number`, and return the record with its metrics, its cost and the best round so far."""
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
-        cost = None if run.input.budget_dollars is None else cost_of_round(stores, run, closed, now)
+        cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now)
         return EvaluatedRound(closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported)
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id)
-    model = without_auxiliary(weights.views(read_verified(stores.runs, closed.next.key, closed.next.sha256)))
-    clients, statistics = _on_clients(stores, sessions, program, run, index, model, number), None
+    model = drop_auxiliary_tensors(
+        weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
+    )
+    clients, statistics = _evaluate_on_clients(stores, sessions, program, run, index, model, number), None
     if not index.test_examples:
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
-        metrics = _with_noise(
+        metrics = _compute_private_metric(
             sessions, program, run, index, model, number, closed.privacy.model if closed.privacy else None
         )
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
-        metrics = metrics_of(program.spec, _sum_tallies(sessions, programs, run, index, closed, measure))
+        metrics = metrics_of(program.spec, _sum_client_tallies(sessions, programs, run, index, closed, measure))
     else:
         examples = _read_test_examples(stores, program, run, index)
-        statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
+        statistics = _store_norm_statistics(
+            stores.runs, run, number, program, _adapt_norm_statistics(run, program, model, examples)
+        )
         if statistics is not None:
-            model |= weights.views(read_verified(stores.runs, statistics.key, statistics.sha256))
+            model |= weights.decode_as_views(read_verified(stores.runs, statistics.key, statistics.sha256))
         metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     best = None
     if run.input.keep == "best":
-        best = choose_best(
+        best = choose_best_round(
             stores.runs,
             run,
             number,
             metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True),
         )
-    may_be_published = _may_be_last(run, number) if best is None else best.round == number
-    chosen = _thresholds(stores.data, program, run, index, model) if may_be_published else None
+    may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
+    chosen = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
     min_score, doubt_score = chosen or (None, None)
     evaluated_at = clock()
     return EvaluatedRound(
@@ -245,7 +257,7 @@ def _evaluate(
         clients=clients,
         spread=spread_of(clients),
         personal_spread=personal_spread_of(clients),
-        cost=None if run.input.budget_dollars is None else cost_of_round(stores, run, closed, evaluated_at),
+        cost=None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, evaluated_at),
         statistics=statistics,
         min_score=min_score,
         doubt_score=doubt_score,
@@ -254,8 +266,8 @@ def _evaluate(
     )
 
 
-def tally_of_client(
-    stores: RoundStores, programs: Programs, run: RunRecord, number: int, model: ModelPointer, test: ClientData
+def compute_client_tally(
+    stores: RoundStores, programs: ProgramCache, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
     """Evaluate the global model of round `number` on one client's test set, and return the tally (the counts behind the metrics).
 
@@ -264,14 +276,14 @@ def tally_of_client(
         ModelDiverged: the loss or an output is not finite, or too large. The message names the client.
     """
     program = programs.get(stores, run.task, run.program_id)
-    x, y = _examples(stores.data, program, test.key, test.sha256)
+    x, y = _read_examples(stores.data, program, test.key, test.sha256)
     try:
-        return tally_of(program, without_auxiliary(programs.model(stores, model)), after_round(x, number), y)
+        return tally_of(program, drop_auxiliary_tensors(programs.model(stores, model)), after_round(x, number), y)
     except (TaskInvalid, ModelDiverged) as error:
         raise type(error)(f"on the test set of client {test.client}: {error}") from error
 
 
-def _with_noise(
+def _compute_private_metric(
     sessions: ClientSessions,
     program: Program,
     run: RunRecord,
@@ -295,20 +307,21 @@ def _with_noise(
     def measure_client(client: str) -> float:
         if client not in tests:
             return math.nan
-        data = sessions.stores_of(run.run_id, client).data
-        x, y = _examples(data, program, tests[client].key, tests[client].sha256)
+        data = sessions.open_stores(run.run_id, client).data
+        x, y = _read_examples(data, program, tests[client].key, tests[client].sha256)
         try:
             return metrics_on(program, model, after_round(x, number), y, only_defined=True).get(name, math.nan)
         except ModelDiverged:
             return math.nan
 
     values = [
-        measure_client(member.client) for member in sampling.select(index.clients, count, run.input.seed, SAMPLE_ROUND)
+        measure_client(member.client)
+        for member in sampling.select_uniform_sample(index.clients, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
     ]
     return {name: max_value * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / max_value, noise)[0, 0])}
 
 
-def _on_clients(
+def _evaluate_on_clients(
     stores: RoundStores,
     sessions: ClientSessions,
     program: Program,
@@ -324,15 +337,17 @@ def _on_clients(
     is_personal, count = run.client.is_personal and not run.input.sites, run.input.evaluation_clients
     if is_personal and not count and run.input.privacy is None:
         count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
-    sample = sampling.select(index.client_tests, count, run.input.seed, SAMPLE_ROUND)
-    client_side = client_side_of(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
+    sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
+    client_side = (
+        create_client_side(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
+    )
     latest_updates = {} if client_side is None else last_updates(stores.runs, run, number)
 
     def evaluate_client(member: ClientData) -> ClientEvaluation | None:
-        data = sessions.stores_of(run.run_id, member.client).data
-        x, y = _examples(data, program, member.key, member.sha256)
+        data = sessions.open_stores(run.run_id, member.client).data
+        x, y = _read_examples(data, program, member.key, member.sha256)
         examples = after_round(x, number), y
-        adapted, personal = _adapted(run, program, model, examples), None
+        adapted, personal = _adapt_norm_statistics(run, program, model, examples), None
         if client_side is not None:
             state = ClientStates(data, member.client, run.run_id).read(latest_updates.get(member.client))
             personal = metrics_on(
@@ -346,33 +361,33 @@ def _on_clients(
     return tuple(filter(None, map(evaluate_client, sample)))
 
 
-def _may_be_last(run: RunRecord, number: int) -> bool:
+def _may_be_last_round(run: RunRecord, number: int) -> bool:
     """Return whether this round's model may be the one that is published."""
     return number >= run.input.rounds or run.input.may_end_early
 
 
-def _thresholds(
+def _choose_detector_thresholds(
     data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
 ) -> Thresholds | None:
     """Choose a detector's thresholds on the validation images, if any. Returns None in a private run: no noise would protect them."""
     if program.spec.kind != "detection" or index.validation is None or run.input.privacy is not None:
         return None
-    x, y = _examples(data, program, index.validation.key, index.validation.sha256)
+    x, y = _read_examples(data, program, index.validation.key, index.validation.sha256)
     objects = y[program.spec.y[0].name]
     return thresholds_for(program.spec, infer_boxes(program, model, as_array(x), objects), objects)
 
 
 def _read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
     """Read the examples whose metrics the run reports."""
-    examples = _decoded(program, read_test_set(stores, index.test))
-    return _select_rows(examples, REPORTING) if run.divides_test_set else examples
+    examples = _decode_examples(program, read_test_set(stores, index.test))
+    return _select_rows(examples, TEST_HALF) if run.divides_test_set else examples
 
 
 def _read_validation(stores: RoundStores, program: Program, index: DataIndex) -> Examples:
     """Read the examples that choose the best round."""
     if index.validation is not None:
-        return _examples(stores.data, program, index.validation.key, index.validation.sha256)
-    return _select_rows(_decoded(program, read_test_set(stores, index.test)), CHOOSING)
+        return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
+    return _select_rows(_decode_examples(program, read_test_set(stores, index.test)), VALIDATION_HALF)
 
 
 def _select_rows(examples: Examples, rows: slice) -> Examples:
@@ -380,30 +395,30 @@ def _select_rows(examples: Examples, rows: slice) -> Examples:
     return np.ascontiguousarray(as_array(x)[rows]), {name: np.ascontiguousarray(y[name][rows]) for name in y}
 
 
-def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
+def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
     """Read the file of examples under `key`, verify its checksum, and decode it."""
-    return _decoded(program, read_verified(data, key, sha256))
+    return _decode_examples(program, read_verified(data, key, sha256))
 
 
-def _decoded(program: Program, body: bytes) -> Examples:
+def _decode_examples(program: Program, body: bytes) -> Examples:
     if program.spec.reads_own_data:
         return OwnData.decoded(body), {}
-    tensors = weights.views(body)
+    tensors = weights.decode_as_views(body)
     return tensors["x"], {spec.name: tensors[spec.name] for spec in program.spec.y}
 
 
-def _adapted(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
+def _adapt_norm_statistics(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
     """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local, or else unchanged."""
     if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
         return model
     return with_statistics_of(program, model, as_array(examples[0]), examples[1])
 
 
-def _keep_statistics(
+def _store_norm_statistics(
     runs: ObjectStore, run: RunRecord, number: int, program: Program, model: Model
 ) -> ModelPointer | None:
     """Store the model's normalisation statistics if they are local. The first write counts: another CPU may compute other bits."""
-    names = kept_by_clients(program.spec, run.input.norm_statistics)
+    names = list_local_statistics(program.spec, run.input.norm_statistics)
     if not names:
         return None
     body = weights.encode({name: model[name] for name in names})

@@ -11,14 +11,14 @@ from edgetrain.federated import weights
 from edgetrain.rounds.reported_metrics import sum_reports
 from edgetrain.rounds.run_thresholds import read_version_threshold
 from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
-from edgetrain.rounds.train_client import Programs
+from edgetrain.rounds.train_client import ProgramCache
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.runtime.metrics.tallies import assess_on, metrics_on
 from edgetrain.runtime.programs import SelfTrainingProgram
 from edgetrain.stores.base import read_verified, write_record
 
 
-def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, request: RoundRequest) -> None:
+def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord, request: RoundRequest) -> None:
     """Evaluate the run's base version, and write its metrics as `reported.json`, once.
 
     Raises:
@@ -40,11 +40,11 @@ def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, re
     write_record(stores.runs, key, reported)
 
 
-def _measure_test_set(stores: RoundStores, programs: Programs, run: RunRecord) -> ReportedRound:
+def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
     program = programs.get(stores, run.task, run.program_id)
     assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
-    model = weights.views(read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256))
-    spec, examples = program.spec, weights.views(read_test_set(stores, read_run_index(stores, run).test))
+    model = weights.decode_as_views(read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256))
+    spec, examples = program.spec, weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
     x, y = examples["x"], {spec.y[0].name: examples[spec.y[0].name]}
     found = ReportedRound(round=EVALUATION_ROUND, metrics={}, examples=len(x), sites=(), clients=(), spread={})
     if spec.kind != "detection":

@@ -17,7 +17,7 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     because its input differs must not fail another execution's run.
     """
     failure = failure_of(request.error, request.cause)
-    run_id = run_id_of(request.execution_arn, request.input)
+    run_id = resolve_run_id(request.execution_arn, request.input)
 
     def mark_failed(row: RunRow) -> RunRow:
         if row.execution_arn != request.execution_arn:
@@ -32,7 +32,7 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     return failure
 
 
-def run_id_of(execution_arn: str, given: Any) -> str:
+def resolve_run_id(execution_arn: str, given: Any) -> str:
     """Return the run id in the execution's input `given`, or else the one derived from its name. The run need not exist."""
     named = given.get("run_id") if isinstance(given, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

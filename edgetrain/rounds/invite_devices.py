@@ -3,7 +3,7 @@
 import time
 
 from edgetrain.contracts import InviteDevicesRequest
-from edgetrain.rounds.participants import awaited_in
+from edgetrain.rounds.participants import get_awaited_participants
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.fleet.sites import Wake
 from edgetrain.stores.run_history import read_run_record
@@ -23,7 +23,7 @@ def invite_devices(
     If the round needs no more devices, the waiting task is completed at once. Returns the number of available clients.
     """
     run = read_run_record(stores.runs, request.run_id)
-    invited = awaited_in(run).invite(stores, request, clock(), wake)
+    invited = get_awaited_participants(run).invite(stores, request, clock(), wake)
     if invited.is_done:
         waiting.succeed(request.task_token)
     return {"available": invited.available}

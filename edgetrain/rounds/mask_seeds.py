@@ -28,7 +28,7 @@ NONCE_BYTES: Final = 16
 REQUESTS_AT_ONCE: Final = 16
 
 
-def masks_for(run_input: RunInput, against: KeeperTerms | str | None) -> Masks | PeerMasks | None:
+def choose_run_masks(run_input: RunInput, against: KeeperTerms | str | None) -> Masks | PeerMasks | None:
     """Return a new run's settings for secure aggregation, with a fresh nonce, or None if `against` is None.
 
     `against` is the mask keeper's terms, or the hash of the peers if sites mask against each other.
@@ -42,7 +42,7 @@ def masks_for(run_input: RunInput, against: KeeperTerms | str | None) -> Masks |
     return Masks(keeper=against.key, nonce=nonce, fewest=fewest, weighting=weighting, version=against.version)
 
 
-def with_seeds(
+def collect_mask_seeds(
     stores: RoundStores, run: RunRecord, cohort: Cohort, receipts: Sequence[Receipt]
 ) -> tuple[list[Receipt], list[Refusal], dict[str, str]]:
     """Read the encrypted mask seed of each update, and refuse the updates whose seed the mask keeper cannot decrypt.
@@ -53,13 +53,13 @@ def with_seeds(
         MasksDiffer: the sites mask against each other, and their masks do not cancel.
     """
     if isinstance(run.masks, PeerMasks):
-        _require_one_context(stores, cohort, receipts)
+        _require_same_mask_context(stores, cohort, receipts)
     if not isinstance(run.masks, Masks):
         return list(receipts), [], {}
 
     def read_seed(receipt: Receipt) -> str | UpdateRefused:
         try:
-            return read_sealed_seed(_header_of(stores, receipt), client=receipt.client)
+            return read_sealed_seed(_read_update_header(stores, receipt), client=receipt.client)
         except UpdateRefused as error:
             return error
 
@@ -67,7 +67,7 @@ def with_seeds(
         found = dict(zip([receipt.client for receipt in receipts], pool.map(read_seed, receipts), strict=True))
     seeds = {client: result for client, result in found.items() if isinstance(result, str)}
     errors = {client: result for client, result in found.items() if isinstance(result, UpdateRefused)}
-    question = SeedsQuestion(**question_of(run.masks, cohort), seeds=seeds)
+    question = SeedsQuestion(**build_keeper_request_fields(run.masks, cohort), seeds=seeds)
     for client in mask_keeper(stores).unreadable(question) if seeds else ():
         del seeds[client]
         message = "the mask keeper cannot decrypt the update's seed: it was encrypted for another key or another round"
@@ -80,10 +80,10 @@ def with_seeds(
     return [receipt for receipt in receipts if receipt.client in seeds], refused, seeds
 
 
-def _require_one_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
+def _require_same_mask_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
     """Raise `MasksDiffer` unless the headers of all peers' updates name the same masking context, so that the masks cancel."""
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        headers = pool.map(partial(_header_of, stores), receipts)
+        headers = pool.map(partial(_read_update_header, stores), receipts)
         contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
     if (mismatch := find_context_mismatch(contexts)) is not None:
         raise MasksDiffer(
@@ -92,12 +92,12 @@ def _require_one_context(stores: RoundStores, cohort: Cohort, receipts: Sequence
         )
 
 
-def _header_of(stores: RoundStores, receipt: Receipt) -> Header:
+def _read_update_header(stores: RoundStores, receipt: Receipt) -> Header:
     source = stores.runs.open(receipt.key, version_id=receipt.version_id, size=receipt.size)
     return read_header(source, client=receipt.client)
 
 
-def question_of(masks: Masks, cohort: Cohort) -> dict[str, Any]:
+def build_keeper_request_fields(masks: Masks, cohort: Cohort) -> dict[str, Any]:
     """Return the fields common to a round's requests to the mask keeper. Version 1 omits the newer fields, which its keeper refuses."""
     newer = {"version": masks.version, "masked_bytes": cohort.number_format.masked_bytes} if masks.version > 1 else {}
     return {

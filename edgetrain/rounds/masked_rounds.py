@@ -19,8 +19,8 @@ from edgetrain.contracts import (
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.masking.formats import count_elements
 from edgetrain.federated.masking.summing import UnmaskedSum
-from edgetrain.federated.weights import chunks
-from edgetrain.rounds.mask_seeds import question_of
+from edgetrain.federated.weights import split_into_chunks
+from edgetrain.rounds.mask_seeds import build_keeper_request_fields
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import ObjectStore, open_verified
 from edgetrain.stores.run_context import mask_keeper
@@ -29,7 +29,7 @@ from edgetrain.stores.run_context import mask_keeper
 PARTS_AT_ONCE: Final = 3
 
 
-def fetch_masks(
+def fetch_mask_sum(
     stores: RoundStores,
     run: RunRecord,
     cohort: Cohort,
@@ -47,11 +47,11 @@ def fetch_masks(
     size = cohort.number_format.masked_bytes
     if not isinstance(run.masks, Masks) or size is None:
         return None
-    keeper, fields = mask_keeper(stores), question_of(run.masks, cohort) | {"masked_bytes": size}
+    keeper, fields = mask_keeper(stores), build_keeper_request_fields(run.masks, cohort) | {"masked_bytes": size}
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
     questions = [
         SumQuestion(**fields, seeds=seeds, first=start, count=stop - start)
-        for start, stop in chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
+        for start, stop in split_into_chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
     ]
     writer = stores.runs.writer(keys.mask_sum(run.run_id, sealed.round))
     try:
@@ -65,7 +65,7 @@ def fetch_masks(
     return ModelPointer(key=stored.key, sha256=stored.sha256)
 
 
-def without_masks(
+def unmask_partial_sums(
     store: ObjectStore, partials: Sequence[ByteSource], masks: ModelPointer | None, number_format: NumberFormat
 ) -> Sequence[ByteSource]:
     """Return partial sums in the format of unmasked updates. `masks` points to the keeper's sum of masks; it is None for peers."""

@@ -3,12 +3,12 @@
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, LastEvaluation, ReportedRound, RunPosition, RunRecord, RunRow
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
-from edgetrain.rounds.participants import awaited_in
+from edgetrain.rounds.participants import get_awaited_participants
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import read_record
 
 
-def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
+def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
     """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target metric or its budget.
 
     A finished round that the run's row does not count yet is repeated, from its records.
@@ -23,7 +23,7 @@ def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition
     if more and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
         reached = record.input.target is not None and record.input.target.reached_by(
-            last.metrics or _reported(stores, record, rounds_done - 1)
+            last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
         )
         more = not reached and (last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars))
     return RunPosition(
@@ -31,11 +31,11 @@ def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition
         next_round=rounds_done + 1,
         more_rounds=more,
         is_private=record.input.privacy is not None,
-        last_evaluation=None if more else awaited_in(record).last_evaluation(rounds_done),
+        last_evaluation=None if more else get_awaited_participants(record).plan_last_evaluation(rounds_done),
     )
 
 
-def _reported(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
+def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
     """Return the metrics that sites or devices reported for the model of round `number`; empty if they do not report."""
     if not run.is_reported or not number:
         return {}

@@ -17,7 +17,7 @@ from edgetrain.federated.privacy.private_sums import Noise, derive_seed
 from edgetrain.stores.base import ObjectStore
 
 #: Opens the store with the secrets of private runs, to which only one role has access.
-Seeds = Callable[[], ObjectStore]
+OpenSeedStore = Callable[[], ObjectStore]
 
 
 def read_secret(seeds: ObjectStore, run_id: str, privacy: RoundPrivacy) -> bytes:
@@ -34,7 +34,7 @@ def read_secret(seeds: ObjectStore, run_id: str, privacy: RoundPrivacy) -> bytes
     return secret
 
 
-def secret_of(records: ObjectStore, seeds: Seeds | None, cohort: Cohort) -> bytes:
+def read_round_secret(records: ObjectStore, seeds: OpenSeedStore | None, cohort: Cohort) -> bytes:
     """Return the secret that seeds the round's noise, or empty bytes if the round needs none.
 
     It is read from the store that `seeds` opens, or by default from `records`.
@@ -47,7 +47,7 @@ def secret_of(records: ObjectStore, seeds: Seeds | None, cohort: Cohort) -> byte
     return read_secret(seeds() if seeds else records, cohort.run_id, cohort.seeded_privacy)
 
 
-def noise_of(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> list[ByteSource]:
+def build_noise_sources(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> list[ByteSource]:
     """Return the noise of a private round as a list of one partial sum, which is added to the partial sums of the updates.
 
     The list is empty if the round is not private, or if the mask keeper adds the noise.
@@ -61,12 +61,12 @@ def noise_of(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> l
     return [Noise(derive_seed(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]
 
 
-def weight_of(cohort: Cohort, summed: int) -> int:
+def choose_sum_divisor(cohort: Cohort, summed: int) -> int:
     """Return the divisor of the round's sum: the total weight `summed`, or in a private round the fixed expected number of clients."""
     return summed if cohort.privacy is None else cohort.privacy.expected_clients
 
 
-class Counted(Protocol):
+class TileClipCounts(Protocol):
     """What adaptive clipping needs of a tile: its accepted clients, and how many of their updates were within the clip norm."""
 
     @property
@@ -76,7 +76,9 @@ class Counted(Protocol):
     def unclipped(self) -> int | None: ...
 
 
-def privacy_spent(run: RunRecord, cohort: Cohort, tiles: Iterable[Counted], secret: bytes) -> SpentPrivacy | None:
+def compute_spent_privacy(
+    run: RunRecord, cohort: Cohort, tiles: Iterable[TileClipCounts], secret: bytes
+) -> SpentPrivacy | None:
     """Return the epsilon and delta spent up to this round, and the next round's clip norm; None if the run is not private."""
     settings, privacy = run.input.privacy, cohort.privacy
     if settings is None or privacy is None:

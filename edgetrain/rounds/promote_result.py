@@ -16,7 +16,7 @@ from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.judging.comparison import decide_promotion, warn_about
 from edgetrain.prediction.self_test import load_tested
-from edgetrain.prediction.versions import needed_files
+from edgetrain.prediction.versions import list_needed_files
 from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.stores.base import parse_record, read_record
 from edgetrain.stores.central.promotions import Promotions
@@ -40,7 +40,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
 
     if is_undecided(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
-        is_live, why = _promote(stores, promotions, run, manifest, request.error)
+        is_live, why = _promote_if_good_enough(stores, promotions, run, manifest, request.error)
         audience, warning = (describe_api_audience(manifest), warn_about(manifest)) if is_live else (None, None)
         promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience, warning=warning)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
@@ -50,7 +50,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
 
-def _promote(
+def _promote_if_good_enough(
     stores: RoundStores, promotions: Promotions, run: RunRecord, manifest: Manifest, error: str | None
 ) -> tuple[bool, str]:
     """Promote the version if it is good enough and there was no earlier `error`. Return whether it is the live version now, and why."""
@@ -60,7 +60,7 @@ def _promote(
         return True, "it was already promoted"
     if error is not None:
         return False, f"the promotion failed with {error}: see the log of the function PromoteResult"
-    is_good_enough, why = _judged(stores, run, manifest, find_live(stores.models, manifest, pointer))
+    is_good_enough, why = _judge_version(stores, run, manifest, find_live(stores.models, manifest, pointer))
     if is_good_enough:
         try:
             promotions.point(manifest, stores.models, before)
@@ -69,11 +69,11 @@ def _promote(
     return is_good_enough, why
 
 
-def _judged(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> tuple[bool, str]:
+def _judge_version(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> tuple[bool, str]:
     """Return whether the version may replace the live version, and why. If the two cannot be compared, a person has to decide."""
     if (worse := worse_than_constant(manifest.metrics)) is not None:
         return False, worse
-    with fetched(stores.models, manifest, (*needed_files(manifest), keys.SPEC_FILE)) as folder:
+    with fetched(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:

@@ -27,14 +27,14 @@ from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
 from edgetrain.detection.centres import MIN_SCORE
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.privacy.example_origins import add_example_lineage
 from edgetrain.federated.privacy.origins import redact_lineage
-from edgetrain.federated.templates import frozen_with
-from edgetrain.federated.weights import encode, views
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.federated.templates import fill_template
+from edgetrain.federated.weights import decode_as_views, encode
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.rounds.best_round import read_kept_round
-from edgetrain.rounds.run_thresholds import base_thresholds
+from edgetrain.rounds.run_thresholds import read_base_thresholds
 from edgetrain.rounds.shared import Clock, RoundStores, read_spec, require_privacy
 from edgetrain.stores.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 from edgetrain.stores.run_history import read_run_record
@@ -54,16 +54,16 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     # A completed run that got more rounds publishes again.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
     require_privacy(stores, run.input)
-    reported = _reported(stores, run, last)
-    min_score, doubt_score = _thresholds(stores, run, reported if last.min_score is None else last)
-    files = _files(stores, run, last, min_score)
+    reported = _read_reported_round(stores, run, last)
+    min_score, doubt_score = _resolve_thresholds(stores, run, reported if last.min_score is None else last)
+    files = _build_version_files(stores, run, last, min_score)
     measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
     metrics = last.metrics or reported.metrics
     scores = {} if doubt_score is None else {DOUBT_SCORE: doubt_score}
     if run.trainer is not None and read_spec(stores, run.task, run.program_id).kind == "detection":
         scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
-    lineage = add_example_lineage(_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
+    lineage = add_example_lineage(_build_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     version = stores.state_table.claim_version(run.task, owner)
@@ -71,13 +71,13 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
         task=run.task,
         version=version,
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
-        files=tuple(_store(stores, run.task, version, name, body) for name, body in files.items()),
+        files=tuple(_store_version_file(stores, run.task, version, name, body) for name, body in files.items()),
         metrics=metrics,
         lineage=lineage,
     )
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
     write_record(stores.models, key, manifest)
-    row = stores.state_table.change_run(run.run_id, lambda row: _with_version(row, version, run.input.promote))
+    row = stores.state_table.change_run(run.run_id, lambda row: _set_published_version(row, version, run.input.promote))
     stores.measures.add("PublishModelPublished")
     promote = run.input.promote and row.promotion is None
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
@@ -93,7 +93,7 @@ def _end_evaluation(stores: RoundStores, run: RunRecord, version: int) -> Publis
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
 
-def _with_version(row: RunRow, version: int, promote: bool) -> RunRow:
+def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
     """Return the row of a run that has published a version. With `promote`, the run ends only when PromoteResult has decided."""
     promotion = row.promotion if row.model_version == version else None
     row = row.model_copy(update={"model_version": version, "promotion": promotion})
@@ -102,13 +102,13 @@ def _with_version(row: RunRow, version: int, promote: bool) -> RunRow:
     return row.model_copy(update={"status": "SUCCEEDED", "error": None, "cause": None})
 
 
-def _reported(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
+def _read_reported_round(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
     """Return the metrics that sites or devices reported for the published round, or the server's evaluation if they do not report."""
     key = keys.reported_round(run.run_id, last.closed.round)
     return read_record(stores.runs, key, ReportedRound) if last.is_reported else last
 
 
-def _thresholds(
+def _resolve_thresholds(
     stores: RoundStores, run: RunRecord, measured: ReportedRound | EvaluatedRound
 ) -> tuple[float | None, float | None]:
     """Return a detector's score threshold, and the score below which a detection counts as uncertain.
@@ -116,21 +116,22 @@ def _thresholds(
     They are the measured ones, or else the base version's, which a private run does not inherit.
     """
     if measured.min_score is None:
-        return base_thresholds(stores.models, run)
+        return read_base_thresholds(stores.models, run)
     return measured.min_score, measured.doubt_score
 
 
-def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
+def _read_version_weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
     """Return the weights file to publish: without auxiliary tensors, and with the normalisation statistics used in its evaluation."""
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
-        return encode(without_auxiliary(views(body))) if run.client.further else body
+        return encode(drop_auxiliary_tensors(decode_as_views(body))) if run.client.further else body
     return encode(
-        without_auxiliary(views(body)) | views(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
+        drop_auxiliary_tensors(decode_as_views(body))
+        | decode_as_views(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
     )
 
 
-def _files(
+def _build_version_files(
     stores: RoundStores, run: RunRecord, last: EvaluatedRound, min_score: float | None
 ) -> dict[str, bytes | ModelPointer]:
     """Return the files of a version. There is no frozen model if the program has no template.
@@ -150,26 +151,28 @@ def _files(
         keys.SPEC_FILE: spec_body,
     }
     if spec.frozen or run.client.further or last.statistics is not None:
-        files[keys.WEIGHTS_FILE] = weights = _weights(stores, run, last)
+        files[keys.WEIGHTS_FILE] = weights = _read_version_weights(stores, run, last)
     if spec.frozen:
-        files[keys.MODEL_FILE] = frozen = frozen_with(read_built(keys.TEMPLATE_FILE), spec, views(weights))
-        if (test := self_test_of(frozen, spec)) is not None:
+        files[keys.MODEL_FILE] = frozen = fill_template(read_built(keys.TEMPLATE_FILE), spec, decode_as_views(weights))
+        if (test := make_self_test(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = _with_threshold(read_built(keys.DETECTOR_FILE), min_score)
+            files[keys.DETECTOR_FILE] = _set_detector_threshold(read_built(keys.DETECTOR_FILE), min_score)
     if stores.models.find(keys.program_file(run.task, run.program_id, keys.LICENSE_FILE)) is not None:
         files[keys.LICENSE_FILE] = read_built(keys.LICENSE_FILE)
     return files
 
 
-def _with_threshold(detector: bytes, min_score: float | None) -> bytes:
+def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
     if min_score is None:
         return detector
     chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
     return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 
-def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer) -> FileEntry:
+def _store_version_file(
+    stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer
+) -> FileEntry:
     key = keys.model_file(task, version, name)
     if isinstance(body, ModelPointer):
         size = copy_verified(stores.runs, body.key, body.sha256, stores.models, key).size
@@ -179,7 +182,7 @@ def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes 
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
-def _lineage(
+def _build_lineage(
     run: RunRecord,
     last: EvaluatedRound,
     files: Iterable[str],

@@ -6,11 +6,11 @@ from dataclasses import replace
 from edgetrain import keys
 from edgetrain.contracts import ClientEvaluation, ReportedRound, RoundRequest, RunRecord
 from edgetrain.errors import MasksRefused
-from edgetrain.federated.sums.tallies import Summed, sum_of
-from edgetrain.rounds.participants import awaited_in
-from edgetrain.rounds.participants.base import Reports
+from edgetrain.federated.sums.tallies import TallySum, sum_tallies
+from edgetrain.rounds.participants import get_awaited_participants
+from edgetrain.rounds.participants.base import MetricReports
 from edgetrain.rounds.participants.measuring import wants_metrics
-from edgetrain.rounds.run_thresholds import read_version_threshold, threshold_of
+from edgetrain.rounds.run_thresholds import read_version_threshold, resolve_threshold
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
@@ -27,7 +27,7 @@ from edgetrain.runtime.metrics.tallies import (
 from edgetrain.stores.base import write_record
 
 
-def record_reported(stores: RoundStores, run: RunRecord, request: RoundRequest) -> None:
+def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundRequest) -> None:
     """Write `reported.json` of the model that clients have measured in this round or evaluation, once."""
     number = request.round if request.is_last else request.round - 1
     key = keys.reported_round(run.run_id, number)
@@ -38,7 +38,7 @@ def record_reported(stores: RoundStores, run: RunRecord, request: RoundRequest) 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
     """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation, and return their metrics."""
     number = request.round if request.is_last else request.round - 1
-    reports = awaited_in(run).reports(stores, request)
+    reports = get_awaited_participants(run).read_reports(stores, request)
     spec = read_spec(stores, run.task, run.program_id)
     from_devices = not run.input.sites
     size = tally_size(spec, constant_box=from_devices)
@@ -50,9 +50,9 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         return None if is_noisy(tally) else contradiction_in(spec, tally, constant_box=from_devices)
 
     try:
-        summed = sum_of(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem)
+        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem)
     except MasksRefused as error:
-        summed = Summed(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
+        summed = TallySum(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
     if summed.total is not None and examples_of(summed.total) < 1:
         summed = replace(summed, total=None, why="the tallies have no examples")
     total = summed.total
@@ -64,7 +64,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     if total is not None and spec.kind == "detection" and reports.terms.work == "evaluate":
         if run.input.is_evaluation:
             min_score, doubt_score = read_version_threshold(stores.models, run), None
-        published, _ = threshold_of(stores.models, run, min_score, "test")
+        published, _ = resolve_threshold(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=from_devices)
     elif total is not None and exact and reports.terms.work == "evaluate":
         assessment = assess_tally(spec, total).model_copy(update={"tested_by": "devices" if from_devices else "sites"})
@@ -86,7 +86,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
         sites=summed.clients if run.input.sites else (),
         devices=() if run.input.sites else summed.clients,
         left_out=left_out,
-        why=None if total is not None else _why(run, reports, summed, left_out),
+        why=None if total is not None else _explain_missing_metrics(run, reports, summed, left_out),
         clients=clients,
         spread=spread_of(clients),
         personal_spread=personal_spread_of(clients),
@@ -97,7 +97,9 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     )
 
 
-def _why(run: RunRecord, reports: Reports, summed: Summed, left_out: Mapping[str, str]) -> str | None:
+def _explain_missing_metrics(
+    run: RunRecord, reports: MetricReports, summed: TallySum, left_out: Mapping[str, str]
+) -> str | None:
     """Explain why the sites or devices have reported no usable metrics."""
     if run.site_needs is not None and run.site_needs.noisy and reports.terms.work == "train":
         return "sites with a privacy budget measure only the last model"

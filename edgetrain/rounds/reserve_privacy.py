@@ -24,7 +24,7 @@ from edgetrain.federated.privacy.accounting import compute_epsilon, compute_priv
 from edgetrain.federated.privacy.budgets import charge_run
 from edgetrain.federated.privacy.norm_limits import INITIAL_CLIP_NORM
 from edgetrain.federated.privacy.private_sums import derive_seed
-from edgetrain.rounds.private_round import Seeds, read_secret
+from edgetrain.rounds.private_round import OpenSeedStore, read_secret
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import ObjectStore, find_record, read_record, write_record
 from edgetrain.stores.privacy_budgets import Describe, charged_devices, running_runs
@@ -34,7 +34,7 @@ SECRET_BYTES = 32
 
 
 def reserve_privacy(
-    stores: RoundStores, request: RoundRequest, *, seeds: Seeds | None = None, describe: Describe | None = None
+    stores: RoundStores, request: RoundRequest, *, seeds: OpenSeedStore | None = None, describe: Describe | None = None
 ) -> dict[str, int]:
     """Write the round's privacy parameters, once. Returns how many clients were drawn.
 
@@ -50,14 +50,14 @@ def reserve_privacy(
     reserved = find_record(stores.runs, key, ReservedRound)
     if reserved is None:
         reserved = write_record(
-            stores.runs, key, _reserve(stores, seeds() if seeds else stores.runs, request, describe)
+            stores.runs, key, _reserve_round(stores, seeds() if seeds else stores.runs, request, describe)
         )
     elif reserved.privacy.model is not None:  # a resumed run may have lost its reservation
-        _charge(stores, stores.state_table.run(request.run_id).task, reserved.privacy.model.share, describe)
+        _charge_budget(stores, stores.state_table.run(request.run_id).task, reserved.privacy.model.share, describe)
     return {"drawn": len(reserved.clients)}
 
 
-def _reserve(
+def _reserve_round(
     stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
 ) -> ReservedRound:
     """Sample the round's clients, check the run's epsilon, charge the privacy budget, and return the round's privacy parameters."""
@@ -69,9 +69,9 @@ def _reserve(
     before = None
     if number > 1:
         before = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
-    secret, secret_sha256 = _secret(seeds, run, before)
-    drawn = sampling.draw(index.clients, run.input.functions, derive_seed(secret, "clients", number))
-    share = _share(run, len(index.clients), before)
+    secret, secret_sha256 = _read_or_create_secret(seeds, run, before)
+    drawn = sampling.draw_poisson_sample(index.clients, run.input.functions, derive_seed(secret, "clients", number))
+    share = _find_prior_share(run, len(index.clients), before)
     is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
     share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
     epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
@@ -81,7 +81,7 @@ def _reserve(
             "another run from its model (base_version)"
         )
     privacy = RoundPrivacy(
-        clip_norm=_clip_norm(stores, run, settings, number),
+        clip_norm=_choose_clip_norm(stores, run, settings, number),
         noise_multiplier=get_noise_multiplier(run.input, share),
         where=settings.where,
         sampling_probability=run.input.functions / len(index.clients) if run.input.functions else 1.0,
@@ -89,13 +89,13 @@ def _reserve(
         epsilon=epsilon,
         delta=settings.delta,
         seed_sha256=secret_sha256,
-        model=_model(run, share, settings.delta, is_measured=is_measured),
+        model=_compute_model_privacy(run, share, settings.delta, is_measured=is_measured),
     )
-    _charge(stores, run.task, share, describe)
+    _charge_budget(stores, run.task, share, describe)
     return ReservedRound(privacy=privacy, clients=tuple(client.client for client in drawn))
 
 
-def _secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> tuple[bytes, str]:
+def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> tuple[bytes, str]:
     """Return the run's secret, which its first round generates, and its SHA-256."""
     if before is not None:
         return read_secret(seeds, run.run_id, before), before.seed_sha256
@@ -104,7 +104,7 @@ def _secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> 
     return secret, hashlib.sha256(secret).hexdigest()
 
 
-def _share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
+def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
     """Return the run's entry for the privacy accountant, as it was before this round. In the first round, the noise is calibrated.
 
     `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
@@ -122,7 +122,7 @@ def _share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShar
     return share.model_copy(update={"measurements": 0})
 
 
-def _model(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
+def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
     """Return the privacy loss of the round's model, including that of the task and of the base versions from which it descends."""
     if run.origins is None:
         return None
@@ -130,7 +130,7 @@ def _model(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) 
     return ModelPrivacy(share=share, loss=loss, is_measured=is_measured)
 
 
-def _clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
+def _choose_clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
     """Return the clip norm of round `number`: the fixed one, or with adaptive clipping the one that the previous round computed."""
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
@@ -141,7 +141,7 @@ def _clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, n
     return closed.privacy.next_clip_norm
 
 
-def _charge(stores: RoundStores, task: str, share: RunShare, describe: Describe | None) -> None:
+def _charge_budget(stores: RoundStores, task: str, share: RunShare, describe: Describe | None) -> None:
     """Charge the run's rounds so far to the task's privacy budget, and reserve its remaining rounds."""
     reserving = share.model_copy(update={"reserved": max(share.rounds, stores.state_table.run(share.run_id).rounds)})
 

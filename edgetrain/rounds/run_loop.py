@@ -23,29 +23,29 @@ from edgetrain.contracts import (
 )
 from edgetrain.rounds.aggregate_tile import aggregate_tile
 from edgetrain.rounds.close_round import close_round
-from edgetrain.rounds.evaluate_model import Measure, evaluate_model
+from edgetrain.rounds.evaluate_model import MeasureClients, evaluate_model
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.reserve_privacy import reserve_privacy
 from edgetrain.rounds.seal_round import seal_round
 from edgetrain.rounds.select_clients import select_clients
 from edgetrain.rounds.shared import ClientSessions, RoundStores
 from edgetrain.rounds.start_run import start_run
-from edgetrain.rounds.train_client import Programs
+from edgetrain.rounds.train_client import ProgramCache
 from edgetrain.stores.base import read_record
 
 #: Trains the clients of a cohort, which come in batches: one after another, or concurrently.
-Train = Callable[[SelectedCohort, tuple[ClientBatch, ...]], None]
+CohortTrainer = Callable[[SelectedCohort, tuple[ClientBatch, ...]], None]
 
 
 def execute_run(
     stores: RoundStores,
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     run_id: str,
     run_input: Mapping[str, Any],
-    train: Train,
+    train: CohortTrainer,
     on_round: Callable[[EvaluatedRound], None],
-    measure: Measure | None = None,
+    measure: MeasureClients | None = None,
 ) -> PublishedModel:
     """Execute a whole run in this process, and publish its model.
 
@@ -75,10 +75,10 @@ def execute_run(
 def execute_round(
     stores: RoundStores,
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     this: RoundRequest,
-    train: Train,
-    measure: Measure | None = None,
+    train: CohortTrainer,
+    measure: MeasureClients | None = None,
 ) -> RunPosition:
     """Select clients, train them, combine their updates into the next model, and measure it."""
     cohort = select_clients(stores, this)

@@ -10,24 +10,24 @@ from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, Reported
 from edgetrain.contracts.quality import ChosenOn, Findings, Quality, RunQuality, Unmeasured
 from edgetrain.contracts.records import is_remote
 from edgetrain.detection.detections import Detection
-from edgetrain.detection.findings import TRAINING_SAMPLE, findings_in, spread_rows, worst_pictures
+from edgetrain.detection.findings import TRAINING_SAMPLE, findings_in, spread_rows, worst_images
 from edgetrain.federated import weights
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
-from edgetrain.rounds.best_round import REPORTING
-from edgetrain.rounds.run_thresholds import threshold_of
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.rounds.best_round import TEST_HALF
+from edgetrain.rounds.run_thresholds import resolve_threshold
 from edgetrain.rounds.shared import ClientSessions, RoundStores, read_run_index, read_test_set
 from edgetrain.runtime.metrics.evaluation import detections_in, infer_boxes
 from edgetrain.runtime.programs import Program
 from edgetrain.stores.base import find_record, read_record, read_verified, write_record
 
 #: The most clients whose training images are read.
-SAMPLED_CLIENTS: Final = 10
-ALL: Final = slice(None)
+MAX_SAMPLED_CLIENTS: Final = 10
+ALL_ROWS: Final = slice(None)
 #: The detections in some images, and the ground-truth objects of these images.
-Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
+DetectionsAndTruth = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
 
-def record_quality(
+def record_detector_quality(
     stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
 ) -> None:
     """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
@@ -41,9 +41,15 @@ def record_quality(
     index = read_run_index(stores, run)
     may_disclose = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
     if may_disclose and index.test_examples and program is not None:
-        write_record(stores.runs, key, _in_cloud(stores, sessions, _Model(stores, program, last), run, index, reported))
+        write_record(
+            stores.runs,
+            key,
+            _measure_in_cloud(stores, sessions, _PublishedDetector(stores, program, last), run, index, reported),
+        )
     elif may_disclose and reported is not None and reported.findings is not None:
-        quality = _quality(run, spec, *threshold_of(stores.models, run, reported.min_score, "test"), reported.findings)
+        quality = _build_quality(
+            run, spec, *resolve_threshold(stores.models, run, reported.min_score, "test"), reported.findings
+        )
         tested_by = "sites" if run.input.sites else "devices"
         write_record(stores.runs, key, RunQuality(quality=quality.model_copy(update={"tested_by": tested_by})))
 
@@ -52,64 +58,64 @@ def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[st
     """Return an evaluated round's weights as they are published: with the normalisation statistics used in its evaluation."""
     found: dict[str, npt.NDArray[np.float32]] = {}
     for part in filter(None, (last.closed.next, last.statistics)):
-        found |= without_auxiliary(weights.views(read_verified(stores.runs, part.key, part.sha256)))
+        found |= drop_auxiliary_tensors(weights.decode_as_views(read_verified(stores.runs, part.key, part.sha256)))
     return found
 
 
-class _Model:
+class _PublishedDetector:
     """The model of an evaluated round, as it is published."""
 
     def __init__(self, stores: RoundStores, program: Program, last: EvaluatedRound) -> None:
         self._program, self.spec, self.last = program, program.spec, last
         self._weights = read_published_weights(stores, last)
 
-    def sees(self, examples: bytes, max_images: int | None = None, part: slice = ALL) -> Seen:
+    def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
         """Return the detections and the ground truth for the rows `part` of a file of examples, or for `max_images` spread over it."""
-        tensors = weights.views(examples)
+        tensors = weights.decode_as_views(examples)
         rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
         objects = np.array(tensors[self.spec.y[0].name][rows])
         return detections_in(self.spec, infer_boxes(self._program, self._weights, tensors["x"][rows], objects)), objects
 
 
-def _in_cloud(
+def _measure_in_cloud(
     stores: RoundStores,
     sessions: ClientSessions,
-    model: _Model,
+    model: _PublishedDetector,
     run: RunRecord,
     index: DataIndex,
     reported: ReportedRound | None,
 ) -> RunQuality:
     """Measure the detector on the test set. Unless the run is private, also measure training images, and list the worst images."""
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
-    min_score, chosen_on = threshold_of(stores.models, run, chosen, "validation")
-    labels, part = model.spec.labels, REPORTING if run.divides_test_set else ALL
-    detections_and_truth = model.sees(read_test_set(stores, index.test), part=part)
+    min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
+    labels, part = model.spec.labels, TEST_HALF if run.divides_test_set else ALL_ROWS
+    detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
     test = findings_in(*detections_and_truth, labels, min_score)
     if run.is_protected:
-        return RunQuality(quality=_quality(run, model.spec, min_score, chosen_on, test))
+        return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
     if index.validation is not None:
-        detections_and_truth = model.sees(read_verified(stores.data, index.validation.key, index.validation.sha256))
+        detections_and_truth = model.detect(read_verified(stores.data, index.validation.key, index.validation.sha256))
     elif run.divides_test_set:  # the images are shown by their rows in the whole test set
-        detections_and_truth = model.sees(read_test_set(stores, index.test))
-    trained = _training_sample(sessions, model, run, index, model.last.closed)
+        detections_and_truth = model.detect(read_test_set(stores, index.test))
+    trained = _detect_training_sample(sessions, model, run, index, model.last.closed)
     training = None if trained is None else findings_in(*trained, labels, min_score)
     return RunQuality(
-        quality=_quality(run, model.spec, min_score, chosen_on, test, training),
-        pictures=worst_pictures(*detections_and_truth, labels, min_score),
-        pictures_of="test" if index.validation is None else "validation",
+        quality=_build_quality(run, model.spec, min_score, chosen_on, test, training),
+        pictures=worst_images(*detections_and_truth, labels, min_score),
+        images_of="test" if index.validation is None else "validation",
     )
 
 
-def _training_sample(
-    sessions: ClientSessions, model: _Model, run: RunRecord, index: DataIndex, closed: ClosedRound
-) -> Seen | None:
+def _detect_training_sample(
+    sessions: ClientSessions, model: _PublishedDetector, run: RunRecord, index: DataIndex, closed: ClosedRound
+) -> DetectionsAndTruth | None:
     """Run the detector on a sample of the training images of the round's imported clients, each read in its client's session."""
     trained = {update.client for update in closed.updates if not is_remote(update.kind)}
     members = [member for member in index.clients if member.client in trained]
-    members = [members[row] for row in spread_rows(len(members), SAMPLED_CLIENTS)]
+    members = [members[row] for row in spread_rows(len(members), MAX_SAMPLED_CLIENTS)]
     parts = [
-        model.sees(
-            read_verified(sessions.stores_of(run.run_id, member.client).data, member.key, member.sha256),
+        model.detect(
+            read_verified(sessions.open_stores(run.run_id, member.client).data, member.key, member.sha256),
             TRAINING_SAMPLE // len(members),
         )
         for member in members
@@ -119,7 +125,7 @@ def _training_sample(
     return [one for detected, _ in parts for one in detected], np.concatenate([objects for _, objects in parts])
 
 
-def _quality(
+def _build_quality(
     run: RunRecord,
     spec: TaskSpec,
     min_score: float,

@@ -8,15 +8,17 @@ from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.stores.base import ObjectStore, find_record, read_record
 
 
-def threshold_of(models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn) -> tuple[float, ChosenOn]:
+def resolve_threshold(
+    models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn
+) -> tuple[float, ChosenOn]:
     """Return a score threshold and its origin: `chosen`, from the data `where`; or else the base version's; or else the default."""
     if chosen is not None:
         return chosen, where
-    inherited, _ = base_thresholds(models, run)
+    inherited, _ = read_base_thresholds(models, run)
     return (MIN_SCORE, "nothing") if inherited is None else (inherited, "base")
 
 
-def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
+def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
     """Return the base version's score threshold, and its score below which a detection counts as uncertain.
 
     Both are None if the run is private or has no base version, or if that version lacks either value.

@@ -15,9 +15,9 @@ from edgetrain.errors import (
     ObjectNotFound,
 )
 from edgetrain.federated import invitations, sampling
-from edgetrain.rounds.mask_seeds import with_seeds
-from edgetrain.rounds.participants import participants_of
-from edgetrain.rounds.participants.base import REQUESTS_AT_ONCE, Collected
+from edgetrain.rounds.mask_seeds import collect_mask_seeds
+from edgetrain.rounds.participants import list_participants
+from edgetrain.rounds.participants.base import REQUESTS_AT_ONCE, CollectedUpdates
 from edgetrain.rounds.shared import Clock, RoundStores, require_quorum
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.parts import delete_parts
@@ -41,30 +41,30 @@ def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock =
     try:
         sealed = read_record(stores.runs, key, SealedRound)
     except ObjectNotFound:
-        sealed = _seal(stores, run, request, clock())
+        sealed = _close_and_write_seal(stores, run, request, clock())
     # Tiles need no larger quota than the run's clients, or than a new account has.
     at_once = min(max(run.input.max_concurrency, limits.DEFAULT_MAX_CONCURRENCY), limits.INLINE_MAP_CONCURRENCY)
     tiles = tuple(tile.index for tile in sealed.tiles)
     return SealedReply(run_id=sealed.run_id, round=sealed.round, tiles=tiles, max_concurrency=at_once)
 
 
-def _seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: float) -> SealedRound:
+def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: float) -> SealedRound:
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
-    kinds = participants_of(run)
+    kinds = list_participants(run)
     first = [kind.collect(stores, cohort, request) for kind in kinds]
-    found = Collected.join(first)
+    found = CollectedUpdates.join(first)
     quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in found.refused))
     if quorum < run.input.clients_per_round:  # otherwise a round closes without spare updates
         stores.measures.add("SealRoundSpare", len(found.accepted) - quorum)
-    require_quorum(len(found.accepted), found.refused, quorum, request.round, kinds[-1].absence(first[-1]))
+    require_quorum(len(found.accepted), found.refused, quorum, request.round, kinds[-1].describe_absence(first[-1]))
     for kind, own in zip(kinds, first, strict=True):
         kind.require_quorum(own, request.round)
     # From here on, receipts are late. Functions close last, with the seal in the state table.
     last = [kind.close(stores, cohort, request, own) for kind, own in zip(kinds[::-1], first[::-1], strict=True)]
-    found = Collected.join(last[::-1])
+    found = CollectedUpdates.join(last[::-1])
     if run.input.devices or run.input.sites:
         delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
-    accepted, without_seeds, seeds = with_seeds(stores, run, cohort, found.accepted)
+    accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, found.accepted)
     refused = [*found.refused, *without_seeds]
     stores.measures.add("SealRoundAccepted", len(accepted))
     standing = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
@@ -76,7 +76,7 @@ def _seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: f
         round=request.round,
         accepted=tuple(accepted),
         refused=tuple(refused),
-        tiles=sampling.tiles(len(accepted), run.input.updates_per_tile),
+        tiles=sampling.split_into_tiles(len(accepted), run.input.updates_per_tile),
         sealed_at=now,
         tickets=found.tickets,
         lost=len(unanswered) - len(late),

@@ -18,9 +18,9 @@ from edgetrain.contracts import (
 )
 from edgetrain.federated import sampling
 from edgetrain.federated.masking.formats import choose_round_format
-from edgetrain.federated.schedules import scheduled
-from edgetrain.rounds.participants import awaited_in
-from edgetrain.rounds.participants.functions import batches_of
+from edgetrain.federated.schedules import compute_scheduled_rate
+from edgetrain.rounds.participants import get_awaited_participants
+from edgetrain.rounds.participants.functions import split_into_batches
 from edgetrain.rounds.shared import Clock, RoundStores, read_run_index, require_privacy
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.run_history import last_updates, read_run_record
@@ -42,21 +42,23 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
     privacy = None
     if given.privacy is not None:
         reserved = read_record(stores.runs, keys.round_privacy(run.run_id, request.round), ReservedRound)
-        privacy, chosen = reserved.privacy, sampling.named(index.clients, reserved.clients)
+        privacy, chosen = reserved.privacy, sampling.select_by_name(index.clients, reserved.clients)
     elif given.cohorts is None:
-        chosen = sampling.select(index.clients, given.functions, given.seed, request.round)
+        chosen = sampling.select_uniform_sample(index.clients, given.functions, given.seed, request.round)
     else:
-        chosen = sampling.named(index.clients, given.cohorts[request.round - 1])
+        chosen = sampling.select_by_name(index.clients, given.cohorts[request.round - 1])
     now, latest_updates = clock(), last_updates(stores.runs, run, request.round - 1)
     cohort = Cohort(
         run_id=run.run_id,
         round=request.round,
         clients=chosen,
-        base=_base_model(stores, run, request.round),
+        base=_find_base_model(stores, run, request.round),
         number_format=choose_round_format(run, chosen, privacy),
         started_at=now,
-        client_learning_rate=scheduled(run.client.learning_rate, run.client.schedule, request.round, given.rounds),
-        server_learning_rate=scheduled(
+        client_learning_rate=compute_scheduled_rate(
+            run.client.learning_rate, run.client.schedule, request.round, given.rounds
+        ),
+        server_learning_rate=compute_scheduled_rate(
             given.strategy.server_learning_rate, given.strategy.schedule, request.round, given.rounds
         ),
         privacy=privacy,
@@ -65,7 +67,7 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         },
     )
     cohort = write_record(stores.runs, keys.cohort(run.run_id, request.round), cohort)
-    batches = batches_of(run, cohort)
+    batches = split_into_batches(run, cohort)
     key = keys.batches(run.run_id, request.round)
     body = TypeAdapter(tuple[ClientBatch, ...]).dump_json(batches)
     stores.runs.put_once(key, body, content_type="application/json")
@@ -77,15 +79,15 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         timeout_seconds=min(given.round_timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS) + GRACE_SECONDS,
         deadline=now + given.round_timeout_seconds,
         deadline_at=f"{datetime.fromtimestamp(now + given.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",
-        pause_seconds=_longest_pause(min(len(batches), given.max_concurrency), given.round_timeout_seconds),
+        pause_seconds=_compute_max_pause(min(len(batches), given.max_concurrency), given.round_timeout_seconds),
         devices=given.devices,
         device_wait_seconds=given.device_wait_seconds,
-        device_silence_seconds=awaited_in(run).silence_seconds,
+        device_silence_seconds=get_awaited_participants(run).silence_seconds,
         no_batches=not batches,
     )
 
 
-def _longest_pause(batches: int, round_seconds: int) -> int:
+def _compute_max_pause(batches: int, round_seconds: int) -> int:
     """Return the longest pause, in seconds, before a throttled batch is retried. `batches` is the number that run concurrently.
 
     Each attempt costs state transitions, so many batches pause longer. The last pause may delay the round's end, so none is longer than
@@ -94,7 +96,7 @@ def _longest_pause(batches: int, round_seconds: int) -> int:
     return max(2, min(max(limits.THROTTLED_PAUSE_SECONDS, batches // 4, round_seconds // 400), round_seconds // 5))
 
 
-def _base_model(stores: RoundStores, run: RunRecord, round_number: int) -> ModelPointer:
+def _find_base_model(stores: RoundStores, run: RunRecord, round_number: int) -> ModelPointer:
     """Return the global model with which round `round_number` starts."""
     if round_number == 1:
         return ModelPointer(key=keys.global_model(run.run_id, 0), sha256=run.initial_sha256)

@@ -18,7 +18,7 @@ from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
-from edgetrain.federated.refusal_groups import causes_of
+from edgetrain.federated.refusal_groups import group_by_cause
 from edgetrain.stores.base import ObjectStore, StoredObject, read_record, read_verified
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import TicketStore
@@ -65,7 +65,7 @@ class RoundStores:
 class ClientSessions(Protocol):
     """Opens the stores on behalf of one client, with access to only its data, its updates and its state table rows of one run."""
 
-    def stores_of(self, run_id: str, client: str) -> RoundStores:
+    def open_stores(self, run_id: str, client: str) -> RoundStores:
         """Return the stores for this client in this run. They can also read what all clients of the run share.
 
         Raises:
@@ -112,7 +112,7 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
     return read_record(stores.models, keys.program_file(task, program_id, keys.SPEC_FILE), TaskSpec)
 
 
-def read_exchanged(stores: RoundStores, run: RunRecord) -> TaskSpec:
+def read_exchanged_spec(stores: RoundStores, run: RunRecord) -> TaskSpec:
     """Return the task's spec with the tensors that the run's global models and updates have, including the strategy's auxiliary ones."""
     return read_spec(stores, run.task, run.program_id).exchanged(run.client)
 
@@ -138,7 +138,7 @@ def require_quorum(
         reasons = site_reasons or "; ".join(
             f"{cause.clients[0]} {cause.error}: {cause.message}"
             + (f" (and {len(cause.clients) - 1} more)" if len(cause.clients) > 1 else "")
-            for cause in causes_of(refused)
+            for cause in group_by_cause(refused)
         )
         causes = [*([f"refused: {reasons}"] if refused else []), *([absence] if absence else [])]
         raise QuorumNotReached(

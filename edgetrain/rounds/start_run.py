@@ -27,13 +27,13 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.federated.protocol.features import program_features
+from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.judging.verdicts import read_published_result
 from edgetrain.rounds.budget import can_afford_round
 from edgetrain.rounds.deleted_inputs import check_not_deleted
-from edgetrain.rounds.mask_seeds import masks_for
-from edgetrain.rounds.position import position
-from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged, require_privacy
+from edgetrain.rounds.mask_seeds import choose_run_masks
+from edgetrain.rounds.position import find_run_position
+from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged_spec, require_privacy
 from edgetrain.stores.base import copy_verified, read_verified, write_record
 from edgetrain.stores.run_context import StoredContext
 from edgetrain.stores.run_history import first_row, read_run_record
@@ -49,13 +49,13 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         RunTakenOver: the execution that handed over the run no longer owns it.
     """
     if isinstance(request.input, Mapping) and STARTED_BY in request.input:
-        return _continue(stores, request.input)
-    run_id = _parsed(request.input).run_id or keys.run_id_from(request.execution_name)
+        return _continue_after_hand_over(stores, request.input)
+    run_id = _parse_run_input(request.input).run_id or keys.run_id_from(request.execution_name)
     try:
         record = read_run_record(stores.runs, run_id)
     except ObjectNotFound:
         checked = check_run(StoredContext(stores, stores.memory, stores.is_simulated), request.input)
-        record = _new_record(stores, request.execution_arn, checked, run_id, clock())
+        record = _build_run_record(stores, request.execution_arn, checked, run_id, clock())
         record = write_record(stores.runs, keys.run_record(run_id), record)
         stores.measures.add("StartRunStarted")
     given = check_resumable(record, request.input)
@@ -65,13 +65,13 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     if not _is_complete(row, given.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         require_privacy(stores, record.input)
-    row = stores.state_table.change_run(run_id, lambda row: _taken_over_by(request.execution_arn, given.rounds, row))
+    row = stores.state_table.change_run(run_id, lambda row: _take_over_run(request.execution_arn, given.rounds, row))
     if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
         row = row.model_copy(update={"rounds": row.rounds_done})
-    return position(stores, record, row)
+    return find_run_position(stores, record, row)
 
 
-def _parsed(given: Any) -> RunInput:
+def _parse_run_input(given: Any) -> RunInput:
     """Parse the run's input. If its only errors are unknown fields, the message adds that the deployment may be out of date."""
     try:
         return parse_input(given, stored=True)
@@ -85,7 +85,7 @@ def _parsed(given: Any) -> RunInput:
         raise
 
 
-def _continue(stores: RoundStores, given: Mapping[str, Any]) -> RunPosition:
+def _continue_after_hand_over(stores: RoundStores, given: Mapping[str, Any]) -> RunPosition:
     """Return the position of a handed-over run. Its row keeps naming the execution that handed it over, whose status is the run's."""
     try:
         part = ContinuedRun.model_validate(given)
@@ -98,16 +98,18 @@ def _continue(stores: RoundStores, given: Mapping[str, Any]) -> RunPosition:
         raise RunTakenOver(
             f"run {part.run_id!r} was taken over by execution {row.execution_arn} from {part.started_by}"
         )
-    return position(stores, read_run_record(stores.runs, part.run_id), row)
+    return find_run_position(stores, read_run_record(stores.runs, part.run_id), row)
 
 
-def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, run_id: str, now: float) -> RunRecord:
+def _build_run_record(
+    stores: RoundStores, execution_arn: str, checked: CheckedRun, run_id: str, now: float
+) -> RunRecord:
     run_input = checked.input.model_copy(update={"run_id": run_id})
     index, spec, client, weights = checked.index, checked.spec, checked.client, checked.first_weights
     initial_sha256 = weights.sha256
     if client.further:
         body = read_verified(stores.models, weights.key, weights.sha256)
-        initial_sha256 = hashlib.sha256(_with_auxiliary(body, spec.exchanged(client))).hexdigest()
+        initial_sha256 = hashlib.sha256(_add_auxiliary_tensors(body, spec.exchanged(client))).hexdigest()
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
@@ -127,12 +129,14 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         examples=sum(member.num_examples for member in index.clients)
         if needs_total_examples and not spec.counts_own_data
         else None,
-        masks=masks_for(run_input, checked.peers or checked.keeper),
+        masks=choose_run_masks(run_input, checked.peers or checked.keeper),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
-        client_means=None if spec.trainer is None else _client_means(checked, is_simulated=stores.is_simulated),
-        program_features=program_features(spec),
+        client_means=None
+        if spec.trainer is None
+        else _list_averaged_metrics(checked, is_simulated=stores.is_simulated),
+        program_features=list_program_features(spec),
         origins=checked.origins,
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
@@ -142,7 +146,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
     )
 
 
-def _client_means(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
+def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
     """Return the names of the trainer's metrics that the run measures at each client, and then averages."""
     spec = checked.spec
     if not is_simulated:
@@ -166,7 +170,7 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
             copy_verified(stores.models, weights, record.initial_sha256, stores.runs, key)
             return
         body = stores.models.get(weights)
-        body = _with_auxiliary(body, read_exchanged(stores, record))
+        body = _add_auxiliary_tensors(body, read_exchanged_spec(stores, record))
         if hashlib.sha256(body).hexdigest() != record.initial_sha256:
             raise DataInvalid(
                 f"{weights} has changed: expected initial weights with the SHA-256 {record.initial_sha256}"
@@ -174,14 +178,16 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
         stores.runs.put_once(key, body)
 
 
-def _with_auxiliary(body: bytes, exchanged: TaskSpec) -> bytes:
+def _add_auxiliary_tensors(body: bytes, exchanged: TaskSpec) -> bytes:
     """Return a weights file extended by the initial values of the strategy's auxiliary tensors."""
-    from edgetrain.federated.auxiliary_tensors import first_global_model  # here, so that other runs start without NumPy
+    from edgetrain.federated.auxiliary_tensors import (
+        make_first_global_model,  # here, so that other runs start without NumPy
+    )
 
-    return first_global_model(body, exchanged)
+    return make_first_global_model(body, exchanged)
 
 
-def _taken_over_by(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
+def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
     """Return the row of a run that this execution runs from now on, until `rounds` or its previous number of rounds are done.
 
     A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already recorded its end,

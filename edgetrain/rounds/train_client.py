@@ -37,7 +37,7 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_program
 from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.runtime.programs import Load, Program, load_built, on_usable_cores
@@ -52,10 +52,10 @@ from edgetrain.support.pieces import Body
 logger = logging.getLogger(__name__)
 Result = TypeVar("Result")
 #: The work for a client, in two steps: the first ends when the update is computed, and the second stores it.
-Steps = Generator[None, None, Result]
+ClientSteps = Generator[None, None, Result]
 
 
-class Programs:
+class ProgramCache:
     """The most recent training program and global model, cached for the lifetime of a Lambda execution environment."""
 
     def __init__(self, load: Load = load_built) -> None:
@@ -78,13 +78,16 @@ class Programs:
         """Return a global model's weights, read only if it is not the cached one: one environment trains several batches of a round."""
         if self._model[0] != pointer.sha256:
             self._model = "", {}  # one at a time
-            self._model = pointer.sha256, weights.views(read_verified(stores.runs, pointer.key, pointer.sha256))
+            self._model = (
+                pointer.sha256,
+                weights.decode_as_views(read_verified(stores.runs, pointer.key, pointer.sha256)),
+            )
         return self._model[1]
 
 
 def train_client(
     sessions: ClientSessions,
-    programs: Programs,
+    programs: ProgramCache,
     request: TrainClientRequest,
     *,
     clock: Clock = time.time,
@@ -99,21 +102,21 @@ def train_client(
         TransientError: some clients failed in a way that a retry may fix. The others are done.
     """
     # All clients of a round may read what they share, so the first client's session reads it.
-    shared = sessions.stores_of(request.run_id, request.batch.clients[0])
-    work = _read_work(shared, programs, request, clock, note)
+    shared = sessions.open_stores(request.run_id, request.batch.clients[0])
+    work = _read_batch_work(shared, programs, request, clock, note)
     outcomes: dict[str, bool] = {}
     failed: list[str] = []
 
-    def train_catching_errors(client: str) -> Steps[None]:
+    def train_catching_errors(client: str) -> ClientSteps[None]:
         try:
-            outcomes[client] = yield from _train_or_refuse(sessions.stores_of(request.run_id, client), work, client)
+            outcomes[client] = yield from _train_or_refuse(sessions.open_stores(request.run_id, client), work, client)
         except Exception as error:
             logger.exception("client failed in attempt %d", request.attempt, extra={"client": client})
             shared.measures.add("TrainClientFailed", reason=type(error).__name__)
             failed.append(f"{client}: {type(error).__name__}: {error}")
 
     is_small = work.program.spec.exchanged(work.run.client).model_bytes <= limits.OVERLAPPED_UPDATE_BYTES
-    _take_steps(map(train_catching_errors, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
+    _run_client_steps(map(train_catching_errors, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
     if failed:
         raise TransientError(
             f"{len(failed)} of {len(request.batch.clients)} clients failed: {'; '.join(failed)[:1000]}"
@@ -122,7 +125,7 @@ def train_client(
     return {"trained": trained, "refused": len(outcomes) - trained}
 
 
-def _take_steps(clients: Iterable[Steps[None]], *, overlap: bool) -> None:
+def _run_client_steps(clients: Iterable[ClientSteps[None]], *, overlap: bool) -> None:
     """Train each client, and store its update. With `overlap`, another thread stores it while the next client trains."""
     with ThreadPoolExecutor(1, thread_name_prefix="storing") as pool:
         storing: Future[None] | None = None
@@ -139,7 +142,7 @@ def _take_steps(clients: Iterable[Steps[None]], *, overlap: bool) -> None:
 
 
 @dataclass(frozen=True)
-class _Work:
+class _BatchWork:
     """The values that the clients of a batch share. `base` is the global model, and `code` the source of a user's own strategy."""
 
     run: RunRecord
@@ -152,13 +155,13 @@ class _Work:
     note: Callable[[str], None]
 
 
-def _read_work(
-    stores: RoundStores, programs: Programs, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
-) -> _Work:
+def _read_batch_work(
+    stores: RoundStores, programs: ProgramCache, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
+) -> _BatchWork:
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     program = programs.get(stores, run.task, run.program_id)
-    return _Work(
+    return _BatchWork(
         run,
         cohort,
         program,
@@ -170,7 +173,7 @@ def _read_work(
     )
 
 
-def _train_or_refuse(stores: RoundStores, work: _Work, client: str) -> Steps[bool]:
+def _train_or_refuse(stores: RoundStores, work: _BatchWork, client: str) -> ClientSteps[bool]:
     """Train a client and return True, or record a refusal and return False. An error that a retry may fix is recorded and raised."""
     try:
         yield from _train_one(stores, work, client)
@@ -178,15 +181,15 @@ def _train_or_refuse(stores: RoundStores, work: _Work, client: str) -> Steps[boo
         reason = type(error).__name__
         logger.warning("client refused: %s", error, extra={"client": client, "reason": reason})
         stores.measures.add("TrainClientRefused", reason=reason)
-        _refuse(stores, work.cohort, client, error)
+        _record_refusal(stores, work.cohort, client, error)
         return False
     except Exception as error:
-        _refuse(stores, work.cohort, client, error)
+        _record_refusal(stores, work.cohort, client, error)
         raise
     return True
 
 
-def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
+def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientSteps[None]:
     """Train a client, yield, and then store its state, update and receipt. A client that already has a receipt is skipped."""
     run, cohort, started = work.run, work.cohort, work.clock()
     if stores.state_table.receipt(run.run_id, cohort.round, client) is not None:
@@ -203,7 +206,7 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
         ClientStates(stores.data, client, run.run_id).keep(
             cohort.round, update.file, update.state, cohort.last_updates.get(client)
         )
-    stored = _store(stores, cohort, member, update.file)
+    stored = _store_update(stores, cohort, member, update.file)
     receipt = Receipt(
         run_id=run.run_id,
         round=cohort.round,
@@ -224,10 +227,10 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
     stores.measures.add("TrainClientBytes", stored.size)
 
 
-def _make_update(stores: RoundStores, work: _Work, member: ClientData) -> TrainedUpdate:
+def _make_update(stores: RoundStores, work: _BatchWork, member: ClientData) -> TrainedUpdate:
     """Train on the client's examples."""
     x, y = _read_examples(stores, work.program, member)
-    assignment = Assignment(terms_of(work.run, work.cohort), member.client, work.cohort.base.sha256)
+    assignment = Assignment(make_round_terms(work.run, work.cohort), member.client, work.cohort.base.sha256)
     state = ClientStates(stores.data, member.client, work.run.run_id).read(work.cohort.last_updates.get(member.client))
     return make_update(
         work.program,
@@ -243,7 +246,7 @@ def _make_update(stores: RoundStores, work: _Work, member: ClientData) -> Traine
     )
 
 
-def _store(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body) -> StoredObject:
+def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body) -> StoredObject:
     """Store the update, or return the stored one: a retry on another kind of CPU computes other bits, and the first ones count."""
     key = keys.update(cohort.run_id, cohort.round, member.client)
     stored = stores.runs.put_once(key, update).stored
@@ -263,7 +266,7 @@ def _read_examples(
         raise DataInvalid(f"{member.key} is in the data index but not in the bucket") from error
     if program.spec.reads_own_data:
         return OwnData.decoded(body), {}
-    tensors = weights.views(body)
+    tensors = weights.decode_as_views(body)
     x, *rest = (tensors.get(name) for name in ("x", *(spec.name for spec in program.spec.y)))
     names = [spec.name for spec in program.spec.y]
     if x is None or any(part is None or len(part) != member.num_examples for part in (x, *rest)):
@@ -271,7 +274,7 @@ def _read_examples(
     return x, {name: tensors[name] for name in (*names, SAMPLE_WEIGHT) if name in tensors}
 
 
-def _refuse(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:
+def _record_refusal(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:
     if not isinstance(error, UpdateRefused):
         error = TrainingFailed(f"{type(error).__name__}: {error}")
     error.client = client

@@ -6,7 +6,7 @@ from edgetrain.errors import RunNotFound
 from edgetrain.history.reading import read_facts
 from edgetrain.keys import run_id_from
 from edgetrain.reporting.page import HTML, report
-from edgetrain.rounds.fail_run import run_id_of
+from edgetrain.rounds.fail_run import resolve_run_id
 from edgetrain.rounds.shared import RoundStores
 
 
@@ -15,7 +15,7 @@ def write_report(stores: RoundStores, request: WriteReportRequest) -> WrittenRep
 
     No report is written for an execution that was refused before the run existed, or that does not own the run it names.
     """
-    run_id = run_id_of(request.execution_arn, request.input)
+    run_id = resolve_run_id(request.execution_arn, request.input)
     try:
         row = stores.state_table.run(run_id)
     except RunNotFound:

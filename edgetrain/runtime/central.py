@@ -22,10 +22,10 @@ import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, OptimizerName
 from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import Rows, batches
+from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 Labels = Mapping[str, npt.NDArray[Any]]
 
 

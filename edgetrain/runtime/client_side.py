@@ -8,14 +8,14 @@ import numpy as np
 
 from edgetrain.contracts import AUXILIARY, ONLY, ClientSettings, TaskSpec, TensorSpec
 from edgetrain.errors import StrategyInvalid
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.headers import METADATA
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.federated.strategies.checked import kind_of
+from edgetrain.federated.strategies.checked import describe_array
 from edgetrain.federated.strategies.client import ClientSide, ClientState, Float32, Tensors, Trained, Work
 from edgetrain.runtime.optimizers import Adam
-from edgetrain.runtime.program import Outcome
 from edgetrain.runtime.steps import Correction, steps_of
+from edgetrain.runtime.training_program import Outcome
 
 #: Trains on the client's examples from these weights.
 RunTraining = Callable[[Tensors, ClientSettings, Adam | None, Correction | None], Outcome]
@@ -47,7 +47,7 @@ def run_client_side(
         StrategyInvalid: it fails, or hands over something that does not fit the model.
     """
     terms, base = assignment.terms, _read_only(base)
-    weights, described = without_auxiliary(base), terms.settings.strategy
+    weights, described = drop_auxiliary_tensors(base), terms.settings.strategy
     most, losses = 1 if described is None else described.trainings, list[float | None]()
 
     def train(
@@ -107,7 +107,7 @@ def own_weights(client_side: ClientSide, spec: TaskSpec, model: Tensors, state: 
         raise StrategyInvalid(f"{client_side.file} has no method own_model")
     return _fitted(
         f"{client_side.file}: the result of own_model",
-        client_side.own_model(_read_only(without_auxiliary(model)), state),
+        client_side.own_model(_read_only(drop_auxiliary_tensors(model)), state),
         spec.weights,
     )
 
@@ -123,7 +123,9 @@ def _continued(moments: Tensors, spec: TaskSpec, settings: ClientSettings, earli
 def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: bool = False) -> dict[str, Float32]:
     """Return arrays by name as float32, in the order of `tensors`."""
     if not isinstance(given, Mapping):
-        raise StrategyInvalid(f"{what} is {kind_of(given)}: expected a dict of arrays by the names of the weights")
+        raise StrategyInvalid(
+            f"{what} is {describe_array(given)}: expected a dict of arrays by the names of the weights"
+        )
     names = [tensor.name for tensor in tensors]
     if unknown := given.keys() - names:
         raise StrategyInvalid(f"{what} has {min(map(str, unknown))!r}: expected {_some(names)}")
@@ -133,7 +135,7 @@ def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: b
             values = given[tensor.name]
             if not _is_numbers(values) or np.shape(values) != tensor.shape:
                 raise StrategyInvalid(
-                    f"{what} has {kind_of(values)} for {tensor.name}: expected numbers of the shape {list(tensor.shape)}"
+                    f"{what} has {describe_array(values)} for {tensor.name}: expected numbers of the shape {list(tensor.shape)}"
                 )
             fitted[tensor.name] = np.asarray(values, np.float32)
         elif not may_lack:
@@ -143,13 +145,13 @@ def _fitted(what: str, given: Any, tensors: Sequence[TensorSpec], *, may_lack: b
 
 def _checked_state(file: str, state: Any, settings: ClientSettings) -> ClientState:
     if not isinstance(state, Mapping):
-        raise StrategyInvalid(f"{file}: work.state is {kind_of(state)}: expected a dict of arrays")
+        raise StrategyInvalid(f"{file}: work.state is {describe_array(state)}: expected a dict of arrays")
     if state and not settings.has_state:
         raise StrategyInvalid(f"{file}: work.state is not empty, and has_state is False: expected one of them")
     for name, values in state.items():
         if not isinstance(name, str) or name == METADATA or not _is_numbers(values):
             raise StrategyInvalid(
-                f"{file}: work.state has {kind_of(values)} for {name!r}: expected names with arrays or numbers"
+                f"{file}: work.state has {describe_array(values)} for {name!r}: expected names with arrays or numbers"
             )
     return {name: np.array(values, order="C") for name, values in state.items()}
 

@@ -3,10 +3,9 @@
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, Final, Literal, Protocol
+from typing import Final, Literal, Protocol
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
@@ -14,9 +13,8 @@ from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.library import load_library
 from edgetrain.runtime.private_steps import NoisyGradients
 from edgetrain.runtime.steps import Batch, Part, Rule
+from edgetrain.support.array_types import Array, Float32
 
-Float32 = npt.NDArray[np.float32]
-Array = npt.NDArray[Any]
 EngineName = Literal["litert", "native"]
 #: With the value `litert` even programs with a plan run in LiteRT.
 ENGINE_VARIABLE: Final = "EDGETRAIN_ENGINE"

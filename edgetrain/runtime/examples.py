@@ -3,7 +3,7 @@
 import zipfile
 from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -11,9 +11,9 @@ import numpy.typing as npt
 from edgetrain.contracts import Kind
 from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.label_arrays import classes_of_steps, numbers, several_labels
+from edgetrain.support.array_types import Array
 from edgetrain.text.classes import Classes
 
-Array = npt.NDArray[Any]
 FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int32]
 #: float32 represents all whole numbers up to here.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -19,9 +19,8 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.runtime import signatures
 from edgetrain.runtime.interpreters import Interpreters, padded
 from edgetrain.runtime.saved_features import SavedFeatures
+from edgetrain.support.array_types import Array, Float32
 
-Array = npt.NDArray[Any]
-Float32 = npt.NDArray[np.float32]
 Rows = npt.NDArray[np.int64]
 #: Returns the input of a step for rows of n examples. Row n + i is image i, flipped horizontally.
 Seen = Callable[[Rows], Array]
@@ -70,7 +69,7 @@ class Features:
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
         """Return the inputs of steps for x [examples, ...], valid until the next call. `mirrored`: flipped images are needed, too."""
         if self._spec.features is None:
-            return partial(pictures_of, x) if mirrored else x.__getitem__
+            return partial(images_of, x) if mirrored else x.__getitem__
         keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[: self._capacity]]
         keys = [*keys, *(key + b"flipped" for key in keys if mirrored)][: self._capacity]
         for key in keys:  # first, so that new examples do not replace these
@@ -148,14 +147,14 @@ class Features:
     def _computed(self, x: Array, rows: Rows) -> Float32:
         """Return the features of rows."""
         size = self._spec.program_batch
-        parts = (pictures_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
+        parts = (images_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
         results = self._interpreters.map(
             signatures.INFER_FEATURES, ({signatures.X: padded(one, size)} for one in parts)
         )
         return np.concatenate([result[signatures.FEATURES] for result in results])[: len(rows)]
 
 
-def pictures_of(x: Array, rows: Rows) -> Array:
+def images_of(x: Array, rows: Rows) -> Array:
     """Return rows of x [n, ...]. Rows from n on are the images [height, width, channels], flipped horizontally."""
     chosen, flipped = x[rows % len(x)], rows >= len(x)
     if flipped.any():

@@ -3,10 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
@@ -20,11 +19,11 @@ from edgetrain.runtime.frozen_model import FrozenModel
 from edgetrain.runtime.metrics.assessing import assess_answers
 from edgetrain.runtime.metrics.evaluation import scores_of
 from edgetrain.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.support.array_types import Array
 
 #: Average precision also needs detections with low scores.
 MIN_SCORE: Final = 0.01
-Array = npt.NDArray[Any]
 
 
 @dataclass(frozen=True)
@@ -48,7 +47,7 @@ def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
     """
     if spec.kind == "detection":
         detector = Detector(folder)
-        detections = tuple(detector.detect(picture, min_score=MIN_SCORE) for picture in x.astype(np.uint8, copy=False))
+        detections = tuple(detector.detect(image, min_score=MIN_SCORE) for image in x.astype(np.uint8, copy=False))
         metrics, by_class = (
             average_precision(detections, y, spec.labels),
             precision_by_class(detections, y, spec.labels),

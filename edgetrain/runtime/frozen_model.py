@@ -7,12 +7,11 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: The output before a final softmax or sigmoid.
 LOGITS: Final = "logits"
 #: The function that the library of a LiteRT delegate has.

@@ -17,9 +17,9 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.runtime.frozen_model import known_causes
+from edgetrain.support.array_types import Array
 from edgetrain.support.memory import usable_memory, used_memory
 
-Array = npt.NDArray[Any]
 Result = TypeVar("Result")
 #: Shorter calls gain less from a thread than it takes to start one.
 SHORT_SECONDS: Final = 0.001

@@ -1,15 +1,13 @@
 """Convert labels in arrays if an example has more than one class: several labels, numbers, or a class for each step."""
 
 from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
+from edgetrain.support.array_types import Array
 from edgetrain.text.classes import Classes
-
-Array = npt.NDArray[Any]
 
 
 def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.int32]:

@@ -1,16 +1,14 @@
 """Check labels by the kind of task."""
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import Kind
 from edgetrain.errors import DataInvalid
 from edgetrain.runtime.signatures import check_classes, check_objects
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 
 def check_flags(name: str, labels: Array, count: int) -> None:

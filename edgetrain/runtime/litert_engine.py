@@ -6,7 +6,6 @@ from itertools import islice
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.detection.centres import LOSSES as OF_DETECTORS
@@ -15,11 +14,10 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime import signatures
 from edgetrain.runtime.frozen_model import known_causes
 from edgetrain.runtime.interpreters import Interpreters, padded
-from edgetrain.runtime.private_steps import Float64, NoisyGradients
+from edgetrain.runtime.private_steps import NoisyGradients
 from edgetrain.runtime.steps import Batch, Part, Rule
+from edgetrain.support.array_types import Array, Float32, Float64
 
-Float32 = npt.NDArray[np.float32]
-Array = npt.NDArray[Any]
 #: For each weight, the functions that return a view of it and of its gradient.
 Pairs = Sequence[tuple[Callable[[], Array], Callable[[], Array]]]
 

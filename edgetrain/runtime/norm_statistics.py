@@ -20,11 +20,11 @@ import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import InvalidRunInput, ModelDiverged, TrainingFailed
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 #: Number of batches used: more would hardly change the result.
-MOST_BATCHES: Final = 50
+MAX_BATCHES: Final = 50
 #: The momentum is read from a statistic that is larger than a batch's contribution by this factor.
 FAR: Final = 2.0**10
 #: Decimals of a momentum: people type no more, and float32 steps preserve this many.
@@ -46,7 +46,7 @@ def with_statistics_of(
     names = program.spec.statistics
     if not names:
         return dict(weights)
-    rows = np.random.default_rng(0).permutation(len(x))[: MOST_BATCHES * program.spec.program_batch]
+    rows = np.random.default_rng(0).permutation(len(x))[: MAX_BATCHES * program.spec.program_batch]
 
     def step(start: Mapping[str, Float32], few: npt.NDArray[np.int64]) -> Mapping[str, Float32]:
         """Return the weights after one step on these rows, starting from these statistics."""

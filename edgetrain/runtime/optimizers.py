@@ -10,12 +10,10 @@ from math import sqrt
 from typing import ClassVar
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import OPTIMIZERS, ClientSettings
 from edgetrain.runtime.aligned import aligned_zeros
-
-Float32 = npt.NDArray[np.float32]
+from edgetrain.support.array_types import Float32
 
 
 class Optimizer(ABC):

@@ -14,15 +14,12 @@ from itertools import accumulate
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import ExamplePrivacy, TensorSpec
 from edgetrain.runtime.aligned import aligned_zeros
 from edgetrain.runtime.native.noise import SecretNoise
+from edgetrain.support.array_types import Float32, Float64, Int64
 
-Float32 = npt.NDArray[np.float32]
-Float64 = npt.NDArray[np.float64]
-Int64 = npt.NDArray[np.int64]
 #: Computes the gradient of the example at this place of the batch, and writes each tensor into its view.
 ExampleGradient = Callable[[int, Sequence[Float64]], None]
 
@@ -32,7 +29,7 @@ UNITS: Final = 2.0**24
 CLIPPED_UNITS: Final = UNITS - 4
 #: Numbers of the gradients that are clipped together: enough to amortise the calls, while they stay in a core's cache.
 CLIPPED_AT_ONCE: Final = 1 << 16
-MOST_EXAMPLES_AT_ONCE: Final = 64
+MAX_EXAMPLES_AT_ONCE: Final = 64
 
 
 def secret_draws() -> np.random.Generator:
@@ -55,7 +52,7 @@ class NoisyGradients:
         #: The gradient for a sum of 1.
         self.unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
         *self._ends, self._size = accumulate(tensor.size for tensor in weights)
-        self._rows = np.empty((min(MOST_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
+        self._rows = np.empty((min(MAX_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
         self._views = [self._tensors(row) for row in self._rows]
         self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), aligned_zeros((self._size,), np.int64)
 

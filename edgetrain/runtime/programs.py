@@ -11,8 +11,9 @@ from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader
-from edgetrain.runtime.program import Array, Float32, Outcome, TrainingProgram
 from edgetrain.runtime.steps import Correction
+from edgetrain.runtime.training_program import Outcome, TrainingProgram
+from edgetrain.support.array_types import Array, Float32
 from edgetrain.support.cores import usable_cores
 from edgetrain.support.delivery import NO_FILES, Delivery
 

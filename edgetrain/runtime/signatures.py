@@ -26,8 +26,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 #: LiteRT sorts signatures by name, and only the tensors of the first one can be used in place.
 GRADIENTS: Final = "gradients"

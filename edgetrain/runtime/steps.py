@@ -28,11 +28,11 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.federated.bounds import norm_of
+from edgetrain.federated.bounds import compute_norm
 from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.private_steps import poisson_batches
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 Rows = npt.NDArray[np.int64]
 #: Examples, and their labels by name.
 Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
@@ -195,7 +195,7 @@ def add_proximal(step: Float32, w: Float32, origin: Float32, pull: float) -> Non
 
 def clip(steps: Sequence[Float32], longest: float) -> None:
     """Scale all steps by the same factor if their common norm is above `longest` = lr C. NaN stays NaN."""
-    norm = norm_of(steps)
+    norm = compute_norm(steps)
     if norm > longest:
         for step in steps:
             step *= np.float32(longest / norm)

@@ -13,18 +13,25 @@ import numpy.typing as npt
 
 from edgetrain.contracts import AUXILIARY, ClientSettings, RoundTerms, TaskSpec
 from edgetrain.errors import DataInvalid, TrainingFailed, UpdateLate, UpdateNotFinite
-from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of, within
+from edgetrain.federated.bounds import (
+    check_norm,
+    check_values,
+    compute_norm,
+    compute_value_bound,
+    is_within_bound,
+    list_local_statistics,
+)
 from edgetrain.federated.privacy.private_sums import privatize_update
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.federated.protocol.formats import update_format_of
+from edgetrain.federated.protocol.formats import get_update_format
 from edgetrain.federated.strategies.client import ClientState
-from edgetrain.federated.strategies.client_sides import client_side_of
+from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.runtime.client_side import run_client_side
 from edgetrain.runtime.optimizers import Adam
 from edgetrain.runtime.own_data import Inputs
-from edgetrain.runtime.program import Outcome
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction, Rows
+from edgetrain.runtime.training_program import Outcome
 from edgetrain.support.pieces import Body
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
@@ -126,7 +133,7 @@ def make_update(
         return outcome
 
     _check_auxiliary(program.spec, terms, base)
-    client_side = client_side_of(terms.settings, code)
+    client_side = create_client_side(terms.settings, code)
     if client_side is not None:
         done = run_client_side(client_side, program.spec, base, assignment, own.examples, state or {}, run)
         update = _encoded(program.spec, assignment, done.delta, examples, done.loss)
@@ -170,8 +177,8 @@ def _encoded(
     spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
 ) -> TrainedUpdate:
     """Protect, check and encode the difference to the global model. The update may share its memory."""
-    client, terms, reported = assignment.client, assignment.terms, assignment.reported(examples)
-    kept = kept_by_clients(spec, terms.norm_statistics)
+    client, terms, reported = assignment.client, assignment.terms, assignment.get_reported_examples(examples)
+    kept = list_local_statistics(spec, terms.norm_statistics)
     for name in kept:
         delta[name] = np.zeros_like(delta[name])
     if terms.privacy is not None:
@@ -181,7 +188,7 @@ def _encoded(
         delta = privatize_update(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
         loss = None
     _check_bounds(spec, terms, client, delta, reported)
-    file = update_format_of(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
+    file = get_update_format(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
     return TrainedUpdate(file, examples, loss)
 
 
@@ -200,11 +207,11 @@ def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
 def _check_bounds(spec: TaskSpec, terms: RoundTerms, client: str, delta: Tensors, examples: int) -> None:
     """Check the bounds that the aggregator checks again, so that a client notices first."""
     statistics, advice = spec.exchanged(terms.settings).statistics, spec.rate_advice
-    bounds = {name: bound_of(name, statistics, terms.number_format, examples) for name in delta}
-    if beyond := [name for name, part in delta.items() if not within(part, bounds[name])]:
+    bounds = {name: compute_value_bound(name, statistics, terms.number_format, examples) for name in delta}
+    if beyond := [name for name, part in delta.items() if not is_within_bound(part, bounds[name])]:
         # The worst one, so that the limit which the message proposes suffices for all.
         name = beyond[int(np.argmax([float(np.abs(delta[name]).max()) / bounds[name] for name in beyond]))]
         check_values(name, delta[name], bounds[name], is_statistic=name in statistics, client=client, advice=advice)
     if terms.max_update_norm is not None:
-        norm = norm_of(delta[tensor.name] for tensor in spec.weights)
+        norm = compute_norm(delta[tensor.name] for tensor in spec.weights)
         check_norm(norm, terms.max_update_norm, client=client, advice=advice)

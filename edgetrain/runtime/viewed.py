@@ -2,15 +2,12 @@
 
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
-from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.detection.views import Views, stacked
 from edgetrain.runtime.features import Features, Rows
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 
 class Viewed:
@@ -31,5 +28,5 @@ class Viewed:
 
     def _all(self) -> Iterator[tuple[Array, Array]]:
         while some := [self._views.of(row, self._rng) for row in islice(self._rows, self._features.at_once)]:
-            pictures, objects = stacked(some)
-            yield from zip(self._features.uncached(pictures), objects, strict=True)
+            images, objects = stacked(some)
+            yield from zip(self._features.uncached(images), objects, strict=True)

@@ -4,16 +4,13 @@ A batch's loss is the sum of its weighted losses, divided by the number of its l
 """
 
 from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClassWeight
 from edgetrain.errors import DataFileInvalid
-
-Array = npt.NDArray[Any]
-Float32 = npt.NDArray[np.float32]
+from edgetrain.support.array_types import Array, Float32
 
 
 @dataclass(frozen=True)

@@ -5,9 +5,9 @@ from collections.abc import Callable
 
 from edgetrain.contracts import SiteComparison, SiteOrder
 from edgetrain.datasets.one_client import ClientExamples
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
-from edgetrain.federated.protocol.assignment import draws_of
-from edgetrain.federated.schedules import factor
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.federated.schedules import compute_rate_factor
 from edgetrain.runtime.metrics.tallies import counted_metrics
 from edgetrain.runtime.own_data import after_round
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
@@ -32,7 +32,7 @@ def compare(
     alone, terms = order.terms.alone, order.terms
     if alone is None or order.model is None or not len(examples.test_x):
         return None
-    settings, own, done = alone.settings, without_auxiliary(first), 0
+    settings, own, done = alone.settings, drop_auxiliary_tensors(first), 0
     if settings.example_privacy is not None:
         size = max(1, round(settings.example_privacy.sampling_rate * len(examples.x)))
         settings = settings.model_copy(update={"example_privacy": None, "batch_size": size})
@@ -43,9 +43,9 @@ def compare(
         else None
     )
     for number in range(1, alone.rounds + 1):
-        rate = settings.learning_rate * factor(settings.schedule, number, alone.rounds)
+        rate = settings.learning_rate * compute_rate_factor(settings.schedule, number, alone.rounds)
         of_round = settings.model_copy(update={"learning_rate": rate, "schedule": None})
-        draws = draws_of(order.model.terms.seed, number, order.site)
+        draws = make_client_rng(order.model.terms.seed, number, order.site)
         outcome = program.train(
             own,
             examples.x,
@@ -75,6 +75,6 @@ def compare(
         rounds_alone=done,
         examples=tested,
         alone=of_own,
-        together=measured(without_auxiliary(shared))[0],
+        together=measured(drop_auxiliary_tensors(shared))[0],
         personal=None if personal is None else measured(personal)[0],
     )

@@ -31,7 +31,7 @@ from edgetrain.device.http import Http
 from edgetrain.device.transfers import Transfers
 from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
 from edgetrain.federated.headers import ByteSource
-from edgetrain.federated.protocol.features import declining
+from edgetrain.federated.protocol.features import find_reason_to_decline
 from edgetrain.owner import layout, rules
 from edgetrain.owner.handing_over import (
     describe_work,
@@ -199,7 +199,7 @@ class Courier:
         """Return the order for a ticket that the policy allows."""
         terms, training = ticket.terms, ticket.training
         if training is not None:
-            if (lack := declining(training.requires)) is not None:
+            if (lack := find_reason_to_decline(training.requires)) is not None:
                 raise WorkRefused(lack, code="version")
             named = training.client, training.task, training.run_id, training.round
             if named != (policy.name, terms.task, terms.run_id, terms.round):

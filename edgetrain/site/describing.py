@@ -16,16 +16,16 @@ from pydantic import ValidationError
 from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
     LONGEST_WORD,
-    MOST_BYTES,
-    MOST_COLUMNS,
-    MOST_WORDS,
+    MAX_BYTES,
+    MAX_COLUMNS,
+    MAX_WORDS,
     ColumnQuestion,
     SiteColumn,
 )
 from edgetrain.datasets.one_client import for_the_owner
-from edgetrain.datasets.tabular.survey import MOST_WHOLE
+from edgetrain.datasets.tabular.survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid, WorkRefused
-from edgetrain.federated.sums.wide_sums import digits_of, products_of, sum_of
+from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
 from edgetrain.owner.data import format_as_setting, open_tables
 from edgetrain.site import identifiers
 from edgetrain.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
@@ -45,8 +45,8 @@ Cells = Sequence[tuple[Table, int]]
 #: The sum of the squares of larger numbers may not fit into a tally.
 LARGEST: Final = 1e19
 TOO_LARGE: Final = (
-    f"the tables have too many columns or words to be described: expected at most {MOST_COLUMNS} columns, names of at most "
-    f"{LONGEST_WORD} characters, and {MOST_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
+    f"the tables have too many columns or words to be described: expected at most {MAX_COLUMNS} columns, names of at most "
+    f"{LONGEST_WORD} characters, and {MAX_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
 )
 
 
@@ -104,7 +104,7 @@ def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
     numbers, words = groups.numbers, {plain(word): count for word, count in groups.words.items()}
     _, digits, _, bins = asked.sizes
     sums = (
-        digits_of([sum_of(numbers), products_of(numbers, numbers)]).tolist()
+        encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
         if digits and len(numbers)
         else [0] * digits
     )
@@ -200,7 +200,7 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     if not is_listed and (why := identifiers.by_words(found.values)):
         return other._replace(withheld=why)
     groups = groups_of_words(_words(cells, min_group), survey.gaps, min_group)
-    words = sorted(word for word in groups.words if 0 < len(word) <= LONGEST_WORD)[:MOST_WORDS]
+    words = sorted(word for word in groups.words if 0 < len(word) <= LONGEST_WORD)[:MAX_WORDS]
     named = replace(groups, words={word: groups.words[word] for word in words})
     return Described(SiteColumn(name=name, kind="words", words=words), named)
 
@@ -218,7 +218,7 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
         raise DataFileInvalid(
             f"{found.name} has a number of {LARGEST:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
         )
-    if len(groups.different) > MOST_WHOLE or (groups.different % 1).any():
+    if len(groups.different) > MAX_WHOLE or (groups.different % 1).any():
         return Described(
             SiteColumn(
                 name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands

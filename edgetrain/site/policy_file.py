@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar, cast, get_args
 from pydantic import ValidationError
 
 from edgetrain.contracts import Contract, Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
-from edgetrain.contracts.privacy.examples import LEAST_BUDGET, MOST_EXAMPLE_EPSILON
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
 from edgetrain.contracts.privacy.peers import PEER_KEY_PATTERN
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import DataFileInvalid, SiteInvalid
@@ -108,9 +108,9 @@ def check_current(invitation: Invitation, now: datetime) -> None:
 def check_epsilon(epsilon: object) -> None:
     """Raise `SiteInvalid` unless this is None, or a budget that a user may propose or choose."""
     is_number = isinstance(epsilon, int | float) and not isinstance(epsilon, bool)
-    if epsilon is not None and not (is_number and LEAST_BUDGET <= cast("float", epsilon) <= MOST_EXAMPLE_EPSILON):
+    if epsilon is not None and not (is_number and MIN_BUDGET <= cast("float", epsilon) <= MAX_EXAMPLE_EPSILON):
         raise SiteInvalid(
-            f"epsilon is {epsilon!r}: expected a number from {LEAST_BUDGET} to {MOST_EXAMPLE_EPSILON}, such as 8; smaller protects more"
+            f"epsilon is {epsilon!r}: expected a number from {MIN_BUDGET} to {MAX_EXAMPLE_EPSILON}, such as 8; smaller protects more"
         )
 
 

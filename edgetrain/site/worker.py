@@ -203,7 +203,7 @@ class Worker:
             output, update, *_ = self._turns.take(
                 order,
                 model,
-                weights.views(body),
+                weights.decode_as_views(body),
                 examples,
                 allowed,
                 hides_failures=policy.max_epsilon is not None,

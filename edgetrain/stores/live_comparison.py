@@ -5,20 +5,16 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
-
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.checks.data_and_program import reads_alike
 from edgetrain.contracts import Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.federated import weights
-from edgetrain.prediction.versions import unusable
+from edgetrain.prediction.versions import explain_unusable
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import ObjectStore, find_record, read_verified
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 
 @contextmanager
@@ -57,7 +53,7 @@ def measure_both(
     """Return the metrics of a version on the file of its test set, and those of the live one, if the two can be compared."""
     with fetched(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
         spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-        examples = weights.views(test_set)
+        examples = weights.decode_as_views(test_set)
         x, y = examples["x"], examples[spec.y[0].name]
         of_live = None if live is None else measure_live(models, live, folder, spec, x, y)
         return measure(folder, spec, x, y).metrics, None if of_live is None else of_live.metrics
@@ -69,4 +65,4 @@ def find_live(models: ObjectStore, new: Manifest, pointer: ServedPointer | None)
         return None
     key = keys.model_file(new.task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
     live = find_record(models, key, Manifest)
-    return None if live is None or (unusable(live) and not live.has_trainer) else live
+    return None if live is None or (explain_unusable(live) and not live.has_trainer) else live

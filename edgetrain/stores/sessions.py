@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 #: A session is replaced if it might expire during a function's longest invocation.
 SPARE_SECONDS: Final = limits.LAMBDA_TIMEOUT_SECONDS + 60
 #: Number of cached sessions. When it is reached, all are dropped: a long-lived sandbox meets many clients.
-MOST_SESSIONS: Final = 1_000
+MAX_SESSIONS: Final = 1_000
 
 _ACTING: ContextVar[ReadOnlyCredentials] = ContextVar("acting")
 
@@ -52,7 +52,7 @@ class RoleSessions:
         session = self._sessions.get(wanted)
         if session is None or session.expires - self._clock() < SPARE_SECONDS:
             session = self._assume(name, tags)
-            if len(self._sessions) >= MOST_SESSIONS:
+            if len(self._sessions) >= MAX_SESSIONS:
                 self._sessions.clear()
             self._sessions[wanted] = session
         return session.keys

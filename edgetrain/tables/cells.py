@@ -6,16 +6,16 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from datetime import datetime
 from itertools import count
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.support.array_types import Array
 from edgetrain.text.classes import LONGEST
 from edgetrain.text.numbers import Cell, Mark, number_in
 from edgetrain.text.values import BOOLEANS
 
-Array = npt.NDArray[Any]
 #: Cells without a value, in the notation of programs and spreadsheets, in lower case.
 GAP: Final = re.compile(r"|[?.-]|--|[-+]?nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
 #: Further ones in a column of numbers. Among words, they are words.

@@ -10,7 +10,8 @@ import numpy.typing as npt
 
 from edgetrain.contracts.columns import column_entries, columns_document
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, distinct, proofs
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import distinct, proofs
 from edgetrain.tables.dates import DAY, LOCAL, YEAR, parse_zone
 from edgetrain.tables.marks import MarkRule
 from edgetrain.tables.table import Table

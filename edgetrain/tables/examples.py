@@ -8,7 +8,7 @@ import numpy as np
 
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.tables.cells import Array
+from edgetrain.support.array_types import Array
 from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tables.labels import label_remedy, with_classes, with_numbers
 from edgetrain.tables.reading import Reading

@@ -6,7 +6,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, distinct, text_of
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.table import Table, words_of
 from edgetrain.text.answers import same_answers
 from edgetrain.text.classes import Classes

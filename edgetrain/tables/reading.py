@@ -13,7 +13,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import NO_NUMBER, Array, is_gap, is_number, text_of
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import NO_NUMBER, is_gap, is_number, text_of
 from edgetrain.tables.headers import Header, chosen_sheet, header_of, is_of_numbers, recurs
 from edgetrain.tables.renaming import renamed
 from edgetrain.tables.sheets import Row, Sheet, sheets_in
@@ -24,7 +25,7 @@ from edgetrain.text.names import plain
 from edgetrain.text.numbers import Mark
 
 #: A whole table is in memory: with ten columns it takes some 1,000 MB.
-MOST_ROWS: Final = 2_000_000
+MAX_ROWS: Final = 2_000_000
 #: Rows that are Python objects at a time, which take much more memory than arrays.
 BLOCK: Final = 2_048
 #: Rows of units or descriptions that may be between the names and the first example.
@@ -220,8 +221,8 @@ def _columns(path: Path, sheet: Sheet, width: int, rows: Iterable[Row]) -> tuple
     lines, blocks = [np.empty(0, np.int64)], [[np.empty(0, kind)] for _ in range(width)]
     while block := [*islice(rows, BLOCK)]:
         numbers, cells = zip(*block, strict=True)
-        if BLOCK * (len(lines) - 1) + len(block) > MOST_ROWS:
-            raise DataFileInvalid(f"{path} has too many rows: expected at most {MOST_ROWS:,} in a file")
+        if BLOCK * (len(lines) - 1) + len(block) > MAX_ROWS:
+            raise DataFileInvalid(f"{path} has too many rows: expected at most {MAX_ROWS:,} in a file")
         lines.append(np.array(numbers))
         for parts, column in zip(blocks, zip(*cells, strict=True), strict=True):
             parts.append(np.array(column, kind))

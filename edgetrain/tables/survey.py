@@ -8,7 +8,8 @@ from typing import Final
 import numpy as np
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, distinct, is_number, text_of
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import distinct, is_number, text_of
 from edgetrain.tables.columns import TREND, Category, Column, Date, Number, without_unit
 from edgetrain.tables.dates import DAY, YEAR, choose_zone, day_orders, may_have_zone, parse_moment
 from edgetrain.tables.inputs import COUNTED, ID, not_measured
@@ -20,7 +21,7 @@ from edgetrain.text.names import plain
 from edgetrain.text.option_words import option
 
 #: A column with more different words is not expanded into inputs.
-MOST_CATEGORIES: Final = 100
+MAX_CATEGORIES: Final = 100
 #: Up to this many different values are categories, even if some are numbers, or each occurs seldom.
 FEW: Final = 20
 #: Different words that a survey remembers.
@@ -105,7 +106,7 @@ class ColumnSurvey:
         self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
         if not words.any():
             texts = [*map(text_of, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
-            texts = self._with_twins(table, place, texts) if len(texts) <= MOST_CATEGORIES else texts
+            texts = self._with_twins(table, place, texts) if len(texts) <= MAX_CATEGORIES else texts
             self.marks.add(table, place)
             self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
         else:
@@ -126,7 +127,7 @@ class ColumnSurvey:
         words, gaps, count = self.values - self.numbers.count, self.gaps > 0, len(self.texts)
         if not self.values:
             return "it is empty"
-        if self.is_categorical or (self.twins and count <= (MOST_CATEGORIES if self.has_leading_zeros else FEW)):
+        if self.is_categorical or (self.twins and count <= (MAX_CATEGORIES if self.has_leading_zeros else FEW)):
             return self._category()
         if not words:
             if self.doubt:
@@ -169,8 +170,8 @@ class ColumnSurvey:
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
         if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
             return "it has ids or free text"
-        if count > (REMEMBERED if self.is_kept else MOST_CATEGORIES):
-            return f"it has more than {REMEMBERED if self.is_kept else MOST_CATEGORIES:,} categories"
+        if count > (REMEMBERED if self.is_kept else MAX_CATEGORIES):
+            return f"it has more than {REMEMBERED if self.is_kept else MAX_CATEGORIES:,} categories"
         are_numbers = self.numbers.count == self.values
         return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
 

@@ -11,9 +11,9 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
+from edgetrain.support.array_types import Array
 from edgetrain.tables.cells import (
     THOUSANDS,
-    Array,
     Numbers,
     distinct,
     is_number,

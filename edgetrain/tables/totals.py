@@ -7,7 +7,8 @@ from typing import Final, Literal
 import numpy as np
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, distinct
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import distinct
 from edgetrain.tables.table import Table
 from edgetrain.text.option_words import option
 

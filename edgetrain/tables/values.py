@@ -10,10 +10,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
+from edgetrain.support.array_types import Array
 from edgetrain.tables.cells import (
     NO_NUMBER,
     THOUSANDS,
-    Array,
     Numbers,
     distinct,
     gap_numbers,

@@ -89,7 +89,7 @@ def built_model(task: Task, name: str) -> BuiltModel:
             f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: expected {list(task.x.shape)}, "
             f"as x{of_class(type(task))}"
         )
-    from edgetrain.tasks.compiled.settings import with_compiled
+    from edgetrain.tasks.compile_settings.settings import with_compiled
     from edgetrain.tasks.compiler.losses import loss_for, metrics_for
     from edgetrain.tasks.models import ending_of, over_input, with_logits
 

@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 from safetensors.numpy import load
 
 from edgetrain.deployment.files import bundled_file
+from edgetrain.support.array_types import Float32
 from edgetrain.tasks.hub import WEIGHTS_FILE, HubWeights
 
 WEIGHTS: Final = HubWeights(
@@ -42,8 +42,6 @@ LAST_WEIGHT: Final = 2.0
 BATCH_NORM_EPSILON: Final = 1e-5
 #: Points of the Gauss-Hermite quadrature in `expected_activation`.
 QUADRATURE_POINTS: Final = 32
-
-Float32 = npt.NDArray[np.float32]
 
 
 def build_network(side: int, say: Callable[[str], None]) -> Any:

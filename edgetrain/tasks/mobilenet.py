@@ -7,12 +7,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 from ai_edge_litert import schema_py_generated as schema
 from keras import Input, Model, layers
 
 from edgetrain import keys
 from edgetrain.detection.examples import example_of
+from edgetrain.support.array_types import Float32
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.pooled_features import pool_features
@@ -28,8 +28,6 @@ NOTICE: Final = (
     "This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n"
 )
 
-Float32 = npt.NDArray[np.float32]
-
 
 def network(side: int, *, tuned: bool = False, pooled: bool = False) -> Any:
     """Return the model of `edgetrain.tasks.backbones.mobilenet`.
@@ -38,13 +36,13 @@ def network(side: int, *, tuned: bool = False, pooled: bool = False) -> Any:
         PackageMissing: the pretrained detector is not installed.
     """
     files = objects.pretrained_files()
-    picture = Input((side, side, 3))
-    scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(picture)
+    image = Input((side, side, 3))
+    scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(image)
     wanted = POOLED if pooled else OUTPUTS
     last = TUNED[-1] if tuned else max(wanted)
     outputs = _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled, last)
     maps = {number: output for number, output in outputs if number in wanted}
-    model = Model(picture, _pool_maps(picture, [*maps.values()]) if pooled else _scale_maps(maps), name="backbone")
+    model = Model(image, _pool_maps(image, [*maps.values()]) if pooled else _scale_maps(maps), name="backbone")
     model.trainable = tuned
     for number in range(TUNED[0]):
         model.get_layer(f"layer{number}").trainable = False
@@ -68,10 +66,10 @@ def _scale_maps(maps: Mapping[int, Any]) -> list[Any]:
     return [fine, layers.Concatenate(name="middle")([middle, deeper]), *coarse]
 
 
-def _outputs(file: Any, picture: Any, last: int) -> Iterator[tuple[int, Any]]:
+def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
     """Build the file's layers up to number `last`, and yield the number and the output of each."""
     (graph,) = file.subgraphs
-    tensors, constants, number = {graph.inputs[0]: picture}, dict[int, Float32](), 0
+    tensors, constants, number = {graph.inputs[0]: image}, dict[int, Float32](), 0
     for operator in graph.operators:
         code, (first, *others), (result,) = operator_of(file, operator), operator.inputs, operator.outputs
         if code == schema.BuiltinOperator.DEQUANTIZE:

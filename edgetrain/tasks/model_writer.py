@@ -9,7 +9,8 @@ import numpy as np
 import numpy.typing as npt
 from ai_edge_litert import schema_py_generated as schema
 
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
+
 Operator: Final = schema.BuiltinOperator
 TYPES: Final = {
     "float16": schema.TensorType.FLOAT16,

@@ -9,7 +9,7 @@ import numpy.typing as npt
 CLIENTS = 20
 ALPHA = 0.3
 #: A client with one example has nothing to shuffle.
-FEWEST_EXAMPLES = 2
+MIN_EXAMPLES = 2
 #: Learned numbers are grouped into this many ranges with equal numbers of examples.
 RANGES = 10
 
@@ -45,7 +45,7 @@ def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed:
         for part, piece in zip(parts, np.split(members, cuts), strict=True):
             part.extend(piece.tolist())
     for part in parts:
-        while len(part) < FEWEST_EXAMPLES:
+        while len(part) < MIN_EXAMPLES:
             part.append(max(parts, key=len).pop())
     return [np.sort(np.asarray(part, np.int64)) for part in parts]
 
@@ -77,8 +77,8 @@ def shards(labels: npt.NDArray[np.integer], clients: int, each: int, seed: int) 
 
 
 def _check_clients(clients: int, examples: int) -> None:
-    if clients < 1 or examples < FEWEST_EXAMPLES * clients:
+    if clients < 1 or examples < MIN_EXAMPLES * clients:
         raise ValueError(
-            f"the number of clients is {clients}: expected 1 to {examples // FEWEST_EXAMPLES} ({examples} examples, at least "
-            f"{FEWEST_EXAMPLES} each)"
+            f"the number of clients is {clients}: expected 1 to {examples // MIN_EXAMPLES} ({examples} examples, at least "
+            f"{MIN_EXAMPLES} each)"
         )

@@ -1,8 +1,8 @@
-"""State FailTraining: `edgetrain.central.ending`."""
+"""State FailTraining: `edgetrain.central_steps.ending`."""
 
 from functools import partial
 
-from edgetrain.central.ending import fail_training
+from edgetrain.central_steps.ending import fail_training
 from edgetrain.contracts import FailTrainingRequest
 from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 

@@ -1,8 +1,8 @@
-"""State ServeVersion: `edgetrain.central.serve_version`."""
+"""State ServeVersion: `edgetrain.central_steps.serve_version`."""
 
 from functools import partial
 
-from edgetrain.central.serve_version import serve_version
+from edgetrain.central_steps.serve_version import serve_version
 from edgetrain.contracts import VersionPromotion
 from edgetrain.lambda_entry.state_entry import endpoints, promotions, serve_state
 from edgetrain.lambda_entry.stores import Stores

@@ -1,8 +1,8 @@
-"""State StartTraining: `edgetrain.central.start_training`."""
+"""State StartTraining: `edgetrain.central_steps.start_training`."""
 
 from functools import partial
 
-from edgetrain.central.start_training import start_training
+from edgetrain.central_steps.start_training import start_training
 from edgetrain.contracts import StartTrainingRequest
 from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 from edgetrain.lambda_entry.training_entry import accepted_feedback, platform

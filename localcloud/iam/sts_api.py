@@ -25,9 +25,9 @@ XML: Final = "text/xml"
 NAME: Final = re.compile(r"[\w+=,.@-]{2,64}", re.ASCII)
 TAG_KEY: Final = re.compile(r"[\w\s.:/=+\-@]{1,128}")
 TAG_VALUE: Final = re.compile(r"[\w\s.:/=+\-@]{0,256}")
-MOST_TAGS: Final = 50
-MOST_POLICY_CHARACTERS: Final = 2048
-MOST_POLICIES: Final = 10
+MAX_TAGS: Final = 50
+MAX_POLICY_CHARACTERS: Final = 2048
+MAX_POLICIES: Final = 10
 SHORTEST_SECONDS: Final = 900
 LONGEST_SECONDS: Final = 43_200
 #: Maximum duration of a session in seconds when one role assumes another.
@@ -117,10 +117,10 @@ class StsApi:
             arns.append(arn)
             index += 1
         document = form.get("Policy")
-        if len(arns) > MOST_POLICIES or len(document or "") > MOST_POLICY_CHARACTERS:
+        if len(arns) > MAX_POLICIES or len(document or "") > MAX_POLICY_CHARACTERS:
             raise StsError(
                 "PackedPolicyTooLarge",
-                f"a session takes {MOST_POLICIES} policies and a document of {MOST_POLICY_CHARACTERS} characters",
+                f"a session takes {MAX_POLICIES} policies and a document of {MAX_POLICY_CHARACTERS} characters",
             )
         if not arns and document is None:
             return ()
@@ -135,8 +135,8 @@ class StsApi:
 def _tags(form: Mapping[str, str], before: Session | None) -> tuple[dict[str, str], frozenset[str]]:
     """Return the new session's tags, and the transitive ones among them. Inherited tags are always transitive."""
     tags, keys = tags_of(form), [form[name] for name in form if re.fullmatch(r"Tags\.member\.\d+\.Key", name)]
-    if len(keys) > MOST_TAGS:
-        raise _invalid(str(len(keys)), "tags", f"Member must have length less than or equal to {MOST_TAGS}")
+    if len(keys) > MAX_TAGS:
+        raise _invalid(str(len(keys)), "tags", f"Member must have length less than or equal to {MAX_TAGS}")
     if len({key.lower() for key in keys}) != len(keys):
         raise StsError(
             "InvalidParameterValue",

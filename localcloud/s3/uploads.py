@@ -16,7 +16,7 @@ from localcloud.s3.errors import S3Error, invalid_argument, malformed_xml, no_su
 from localcloud.s3.writes import NAMESPACE, XML, elements, version_header
 from localcloud.wsgi import Reply, Request
 
-MOST_PARTS: Final = 10_000
+MAX_PARTS: Final = 10_000
 
 
 def upload_part(request: Request, address: Address, received: Received, store: BlobStore) -> Reply:
@@ -194,6 +194,6 @@ def _checksum_elements(headers: dict[str, str]) -> dict[str, str]:
 
 
 def _part_number(text: str) -> int:
-    if not text.isdecimal() or not 1 <= int(text) <= MOST_PARTS:
-        raise invalid_argument(f"Part number must be an integer between 1 and {MOST_PARTS}, inclusive")
+    if not text.isdecimal() or not 1 <= int(text) <= MAX_PARTS:
+        raise invalid_argument(f"Part number must be an integer between 1 and {MAX_PARTS}, inclusive")
     return int(text)

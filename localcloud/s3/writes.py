@@ -16,7 +16,7 @@ from localcloud.s3.errors import malformed_xml, not_implemented
 from localcloud.wsgi import Reply, Request
 
 NAMESPACE: Final = "http://s3.amazonaws.com/doc/2006-03-01/"
-MOST_DELETED: Final = 1000
+MAX_DELETED: Final = 1000
 XML: Final = "application/xml"
 #: Headers that moto stores as metadata, and S3 does not return.
 NOT_METADATA: Final = frozenset({"content-md5", "x-amz-website-redirect-location"})
@@ -107,7 +107,7 @@ def objects_to_delete(request: Request, body: bytes) -> list[tuple[str, str | No
     if md5 := request.header("content-md5"):
         checksums.check_content_md5(md5, hashlib.md5(body, usedforsecurity=False).digest())
     listed = [(entry["Key"], entry.get("VersionId") or None) for entry in elements(body, "Object") if "Key" in entry]
-    if not 1 <= len(listed) <= MOST_DELETED:
+    if not 1 <= len(listed) <= MAX_DELETED:
         raise malformed_xml()
     return listed
 

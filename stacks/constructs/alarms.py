@@ -11,18 +11,25 @@ from aws_cdk import aws_sns as sns
 from constructs import Construct
 
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
-from stacks.constructs.metrics import PERIOD, Api, Endpoint, Federation, Watched, Workflow
+from stacks.constructs.metrics import (
+    PERIOD,
+    ApiMetrics,
+    EndpointMetrics,
+    FederationMetrics,
+    MonitoredResources,
+    WorkflowMetrics,
+)
 
 RUNBOOK: Final = "docs/runbook.md"
 #: Percentage of refused clients, over REFUSED_FOR. A few are late in every federation.
 REFUSED_PERCENT: Final = 20
-REFUSED_FOR: Final = Duration.minutes(15)
+REFUSED_PERIOD: Final = Duration.minutes(15)
 #: Relative to the function's own limit. A function beyond its limit is killed, and its client is retried.
-NEAR_PERCENT: Final = 90
+NEAR_TIMEOUT_PERCENT: Final = 90
 #: Failed invocations in one period. Single failures are retried.
 FUNCTION_ERRORS: Final = 3
 #: Functions of which a single failure is too many: nothing retries FailRun and FailTraining, and the caller of DetectObjects waits.
-NOT_TRIED_AGAIN: Final = ("FailRun", "FailTraining", "DetectObjects")
+NOT_RETRIED: Final = ("FailRun", "FailTraining", "DetectObjects")
 #: 5xx responses in one period. A single one may come from an endpoint that has just started.
 SERVER_ERRORS: Final = 5
 #: Milliseconds. A serverless endpoint's first response after an idle hour takes some seconds.
@@ -31,8 +38,8 @@ SLOW_MS: Final = 10_000
 SLOW_MODEL_US: Final = 5_000_000
 SLOW_PERIODS: Final = 3
 #: Width of the band around the value that CloudWatch predicts for an hour, in standard deviations, and the number of hours outside it.
-USUAL_DEVIATIONS: Final = 3
-UNUSUAL_HOURS: Final = 3
+ANOMALY_DEVIATIONS: Final = 3
+ANOMALY_HOURS: Final = 3
 #: Percentage of the devices' reports, and the number of hours. A single device with a full disk is not a stalled roll-out.
 STALLED_PERCENT: Final = 5
 STALLED_HOURS: Final = 3
@@ -58,25 +65,27 @@ class AlarmSpec:
 class Alarms(Construct):
     """All alarms of the application. They notify `topic`, if there is one."""
 
-    def __init__(self, scope: Construct, construct_id: str, *, watched: Watched, topic: sns.ITopic | None) -> None:
+    def __init__(
+        self, scope: Construct, construct_id: str, *, watched: MonitoredResources, topic: sns.ITopic | None
+    ) -> None:
         super().__init__(scope, construct_id)
         specs = {
-            **_of_runs(watched.federation),
-            **_of_trainings(watched.central),
-            **_of_functions(watched),
-            **_of_the_api(watched.api),
-            **_of_devices(watched.api),
+            **_define_run_alarms(watched.federation),
+            **_define_training_alarms(watched.central),
+            **_define_function_alarms(watched),
+            **_define_api_alarms(watched.api),
+            **_define_rollout_alarms(watched.api),
         }
         for task, endpoint in watched.endpoints.items():
             specs |= {
-                **_of_endpoint(endpoint_id(task), f"the endpoint of {task}", endpoint),
-                **_of_scores(task, watched.api),
+                **_define_endpoint_alarms(endpoint_id(task), f"the endpoint of {task}", endpoint),
+                **_define_score_drift_alarms(task, watched.api),
             }
         if watched.shared_endpoint is not None:
-            specs |= _of_endpoint(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
-        self.all = [self._alarm(name, spec, topic) for name, spec in specs.items()]
+            specs |= _define_endpoint_alarms(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
+        self.all = [self._create_alarm(name, spec, topic) for name, spec in specs.items()]
 
-    def _alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
+    def _create_alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
         operators = cloudwatch.ComparisonOperator
         common: dict[str, Any] = {
             "metric": spec.metric,
@@ -99,23 +108,23 @@ class Alarms(Construct):
         return alarm
 
 
-def _of_runs(federation: Federation) -> Mapping[str, AlarmSpec]:
+def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
     return {
         "RunFailed": AlarmSpec(
-            metric=federation.executions("ExecutionsFailed"),
+            metric=federation.get_execution_metric("ExecutionsFailed"),
             threshold=1,
             about="a run failed",
             section="a-run-failed",
         ),
         "QuorumNearlyMissed": AlarmSpec(
-            metric=federation.measure("SealRoundSpare", statistic="Minimum"),
+            metric=federation.get_state_metric("SealRoundSpare", statistic="Minimum"),
             threshold=0,
             below=True,
             about="a round had no spare accepted update: with one fewer the run would fail",
             section="quorum-nearly-missed",
         ),
         "UpdatesRefused": AlarmSpec(
-            metric=federation.refused_percent(REFUSED_FOR),
+            metric=federation.build_refused_percent(REFUSED_PERIOD),
             threshold=REFUSED_PERCENT,
             about=f"{REFUSED_PERCENT} or more of a hundred clients had their update refused, over a quarter of an hour",
             section="updates-refused",
@@ -123,10 +132,10 @@ def _of_runs(federation: Federation) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_trainings(central: Workflow) -> Mapping[str, AlarmSpec]:
+def _define_training_alarms(central: WorkflowMetrics) -> Mapping[str, AlarmSpec]:
     return {
         "TrainingFailed": AlarmSpec(
-            metric=central.executions("ExecutionsFailed"),
+            metric=central.get_execution_metric("ExecutionsFailed"),
             threshold=1,
             about="a central training failed",
             section="a-training-failed",
@@ -134,25 +143,25 @@ def _of_trainings(central: Workflow) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_functions(watched: Watched) -> Mapping[str, AlarmSpec]:
+def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSpec]:
     federation, central, api = watched.federation, watched.central, watched.api
     detect = "DetectObjects"
     errors = {
-        state: workflow.function(state, "Errors", "Sum")
+        state: workflow.get_lambda_metric(state, "Errors", "Sum")
         for workflow in (federation, central)
         for state in workflow.functions
     }
-    errors[detect] = api.function(detect, "Errors", "Sum")
+    errors[detect] = api.get_lambda_metric(detect, "Errors", "Sum")
     return {
         **{
             f"{prefix}DurationNearLimit{number or ''}": AlarmSpec(
                 metric=percent,
-                threshold=NEAR_PERCENT,
-                about=f"a state's function used {NEAR_PERCENT} % of its time-out or more",
+                threshold=NEAR_TIMEOUT_PERCENT,
+                about=f"a state's function used {NEAR_TIMEOUT_PERCENT} % of its time-out or more",
                 section="duration-near-the-limit",
             )
             for prefix, workflow in (("", federation), ("Training", central))
-            for number, percent in enumerate(workflow.duration_percents())
+            for number, percent in enumerate(workflow.build_duration_percents())
         },
         # Without a function's name, because the limit is the account's, whichever function uses it up.
         "FunctionsThrottled": AlarmSpec(
@@ -164,7 +173,7 @@ def _of_functions(watched: Watched) -> Mapping[str, AlarmSpec]:
         **{
             f"{name}Errors": AlarmSpec(
                 metric=metric,
-                threshold=1 if name in NOT_TRIED_AGAIN else FUNCTION_ERRORS,
+                threshold=1 if name in NOT_RETRIED else FUNCTION_ERRORS,
                 about=f"{name} failed, ran out of memory or timed out",
                 section="a-function-fails",
             )
@@ -173,17 +182,17 @@ def _of_functions(watched: Watched) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_the_api(api: Api) -> Mapping[str, AlarmSpec]:
+def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     """Return the API's alarms. The small routes have none of their own: if one fails, API Gateway's 5xx is counted here."""
     return {
         "ApiServerErrors": AlarmSpec(
-            metric=api.answers("5xx", "Sum"),
+            metric=api.get_gateway_metric("5xx", "Sum"),
             threshold=SERVER_ERRORS,
             about=f"the API returned 5xx {SERVER_ERRORS} times or more within five minutes",
             section="the-api-answers-with-server-errors",
         ),
         "ApiLatency": AlarmSpec(
-            metric=api.answers("Latency", "p99"),
+            metric=api.get_gateway_metric("Latency", "p99"),
             threshold=SLOW_MS,
             periods=SLOW_PERIODS,
             about="one request in a hundred took longer than ten seconds, for a quarter of an hour",
@@ -192,16 +201,16 @@ def _of_the_api(api: Api) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_devices(api: Api) -> Mapping[str, AlarmSpec]:
+def _define_rollout_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     return {
         "RolloutHalted": AlarmSpec(
-            metric=api.rollouts()["halted"],
+            metric=api.get_rollout_metrics()["halted"],
             threshold=1,
             about="a version failed on devices, and its roll-out halted",
             section="a-roll-out-halted",
         ),
         "RolloutStalled": AlarmSpec(
-            metric=api.stalled(),
+            metric=api.get_stalled_metric(),
             threshold=STALLED_PERCENT,
             periods=STALLED_HOURS,
             about=f"{STALLED_PERCENT} % or more of the devices' reports show a stalled roll-out",
@@ -210,7 +219,7 @@ def _of_devices(api: Api) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_endpoint(name: str, description: str, endpoint: Endpoint) -> Mapping[str, AlarmSpec]:
+def _define_endpoint_alarms(name: str, description: str, endpoint: EndpointMetrics) -> Mapping[str, AlarmSpec]:
     """Return an endpoint's alarms, whose ids begin with `name`. They do not count 4xx responses, which are the caller's mistakes."""
     return {
         f"{name}EndpointErrors": AlarmSpec(
@@ -229,14 +238,14 @@ def _of_endpoint(name: str, description: str, endpoint: Endpoint) -> Mapping[str
     }
 
 
-def _of_scores(task: str, api: Api) -> Mapping[str, AlarmSpec]:
+def _define_score_drift_alarms(task: str, api: ApiMetrics) -> Mapping[str, AlarmSpec]:
     return {
         f"{endpoint_id(task)}ScoresDrifted": AlarmSpec(
-            metric=api.best_score(task),
-            threshold=USUAL_DEVIATIONS,
-            periods=UNUSUAL_HOURS,
+            metric=api.get_best_score_metric(task),
+            threshold=ANOMALY_DEVIATIONS,
+            periods=ANOMALY_HOURS,
             learned=True,
-            about=f"for {UNUSUAL_HOURS} hours the scores of {task} were outside the range that CloudWatch predicts",
+            about=f"for {ANOMALY_HOURS} hours the scores of {task} were outside the range that CloudWatch predicts",
             section="scores-drift",
         )
     }

@@ -12,28 +12,28 @@ from aws_cdk import aws_stepfunctions as sfn
 from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
-from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, without_resource
-from edgetrain.cdk.delivered_logs import delivered_logs
-from edgetrain.cdk.invocation import invoke
+from edgetrain.cdk.access import NO_RESOURCE_REASON, STATE_MACHINE_TRACES_AND_LOGS, allow_without_resource
+from edgetrain.cdk.delivered_logs import create_vended_log_group
+from edgetrain.cdk.invocation import create_invoke_state
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import TRIES_OF_WAITING_FOR_INSTANCES
+from edgetrain.cdk.retries import INSTANCE_QUOTA_RETRIERS
 from edgetrain.cdk.storage import Storage
-from edgetrain.cdk.training_job import CAUGHT, acknowledge_jobs, job_grants, job_state, wait_for_instance
+from edgetrain.cdk.training_job import CAUGHT, acknowledge_jobs, build_job_grants, create_job_state, wait_for_instance
 from edgetrain.contracts import JOB_FIELDS, TrainingInput
 from edgetrain.contracts.sample_inputs import sample_input
 
 #: The id of the state machine. The API's grant on its executions finds it in the generated name.
 CENTRAL_MACHINE: Final = "CentralTraining"
-STARTED: Final = {
+START_REQUEST: Final = {
     "execution_arn": "$$.Execution.Id",
     "execution_name": "$$.Execution.Name",
     "input": "$$.Execution.Input",
 }
-REPORT: Final = {name: STARTED[name] for name in ("execution_name", "input")}
+REPORT_REQUEST: Final = {name: START_REQUEST[name] for name in ("execution_name", "input")}
 TRAINING: Final = {"training_id": "$.training_id"}
 #: StartTraining has written all parameters of the job.
-TRAIN: Final = {
+TRAIN_STATE_FIELDS: Final = {
     "Parameters": {f"{name}.$": f"$.job.{name}" for name in JOB_FIELDS},
     "ResultSelector": {"status.$": "$.TrainingJobStatus"},
     "ResultPath": "$.trained",
@@ -64,14 +64,14 @@ class CentralWorkflow(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         self._functions = functions
-        log_group = delivered_logs(self, "Logs", service="states", key=storage.key)
-        role = self._role(job_role)
+        log_group = create_vended_log_group(self, "Logs", service="states", key=storage.key)
+        role = self._create_role(job_role)
         self.state_machine = sfn.StateMachine(
             self,
             CENTRAL_MACHINE,
             comment="Edgetrain: start this state machine for a central training on SageMaker, with an input such as "
             f"{json.dumps(sample_input(TrainingInput))}.",
-            definition_body=sfn.DefinitionBody.from_chainable(self._definition()),
+            definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
             role=role.without_policy_updates(),
             tracing_enabled=True,
             logs=sfn.LogOptions(destination=log_group, level=sfn.LogLevel.ALL, include_execution_data=False),
@@ -79,25 +79,25 @@ class CentralWorkflow(Construct):
 
     # --- the definition
 
-    def _definition(self) -> sfn.IChainable:
+    def _build_definition(self) -> sfn.IChainable:
         functions = self._functions
-        start = invoke(self, "StartTraining", functions.start_training, STARTED)
-        train = job_state(self, "TrainModel", TRAIN)
-        train_later = job_state(self, "TrainWhenFree", TRAIN, TRIES_OF_WAITING_FOR_INSTANCES)
-        score = invoke(self, "ScoreModel", functions.score_model, TRAINING)
-        register = invoke(self, "RegisterModel", functions.register_model, TRAINING)
+        start = create_invoke_state(self, "StartTraining", functions.start_training, START_REQUEST)
+        train = create_job_state(self, "TrainModel", TRAIN_STATE_FIELDS)
+        train_later = create_job_state(self, "TrainWhenFree", TRAIN_STATE_FIELDS, INSTANCE_QUOTA_RETRIERS)
+        score = create_invoke_state(self, "ScoreModel", functions.score_model, TRAINING)
+        register = create_invoke_state(self, "RegisterModel", functions.register_model, TRAINING)
         good_enough = sfn.Choice(self, "GoodEnough?")
-        promote = invoke(
+        promote = create_invoke_state(
             self,
             "PromoteModel",
             functions.promote_model,
             {**TRAINING, "task": "$.task", "version": "$.version"},
         )
-        reject = invoke(
+        reject = create_invoke_state(
             self, "RejectModel", functions.reject_model, {**TRAINING, "version": "$.version", "why": "$.why"}
         )
-        report = self._report()
-        fail = self._fail(report)
+        report = self._write_report()
+        fail = self._fail_training(report)
         wait_for_instance(self, train, later=train_later, never=fail)
         for state in (start, train, train_later, score, register, promote, reject):
             state.add_catch(fail, errors=[sfn.Errors.ALL], result_path=CAUGHT)
@@ -115,9 +115,11 @@ class CentralWorkflow(Construct):
         train_later.next(score)
         return start.next(due)
 
-    def _report(self) -> sfn.Chain:
+    def _write_report(self) -> sfn.Chain:
         """Write the report. If that fails, the execution ends as it would have ended without it."""
-        write = invoke(self, "WriteTrainingReport", self._functions.write_training_report, REPORT, keeps_reply=False)
+        write = create_invoke_state(
+            self, "WriteTrainingReport", self._functions.write_training_report, REPORT_REQUEST, keeps_reply=False
+        )
         ended = sfn.Choice(self, "HowItEnded?")
         write.add_catch(ended, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
         failed = sfn.Fail(self, "TrainingFailed", error_path="$.error", cause_path="$.cause")
@@ -128,13 +130,13 @@ class CentralWorkflow(Construct):
         )
         return write.next(ended)
 
-    def _fail(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
+    def _fail_training(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
         """Record the error, write the report, and end FAILED with one error and one message. If recording fails, use the caught error."""
-        record = invoke(
+        record = create_invoke_state(
             self,
             "FailTraining",
             self._functions.fail_training,
-            {**STARTED, "error": f"{CAUGHT}.Error", "cause": f"{CAUGHT}.Cause"},
+            {**START_REQUEST, "error": f"{CAUGHT}.Error", "cause": f"{CAUGHT}.Cause"},
         )
         record.next(report)
         unrecorded = sfn.Fail(
@@ -145,7 +147,7 @@ class CentralWorkflow(Construct):
 
     # --- the role
 
-    def _role(self, job_role: iam.Role) -> iam.Role:
+    def _create_role(self, job_role: iam.Role) -> iam.Role:
         role = iam.Role(
             self,
             "Role",
@@ -157,12 +159,12 @@ class CentralWorkflow(Construct):
                             actions=["lambda:InvokeFunction"],
                             resources=[function.function.function_arn for function in self._functions.all()],
                         ),
-                        *job_grants(self, job_role),
-                        without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
+                        *build_job_grants(self, job_role),
+                        allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
                     ]
                 )
             },
         )
-        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
         acknowledge_jobs(role)
         return role

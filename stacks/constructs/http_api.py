@@ -14,12 +14,12 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.cdk.delivered_logs import delivered_logs
+from edgetrain.cdk.delivered_logs import create_vended_log_group
 from edgetrain.cdk.nag import acknowledge
 
 #: The stage, and so the first part of every path: CloudFront passes on `/api/...` unchanged.
 STAGE: Final = "api"
-PUBLIC: Final = (
+PUBLIC_ROUTE_REASON: Final = (
     "used before the caller has a token: the OpenAPI document, which contains no data, and the enrolment of devices, "
     "whose single-use code the function checks"
 )
@@ -44,7 +44,7 @@ ACCESS_LOG: Final = {
 #: Headers that pages of other origins may send and read.
 CORS_HEADERS: Final = ("authorization", "content-type", "if-none-match")
 CORS_EXPOSED: Final = ("etag", "retry-after", "x-model-version", "x-picture-id")
-CORS_FOR: Final = Duration.hours(1)
+CORS_MAX_AGE: Final = Duration.hours(1)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,7 +79,7 @@ class HttpApi(Construct):
             allow_methods=methods,
             allow_headers=list(CORS_HEADERS),
             expose_headers=list(CORS_EXPOSED),
-            max_age=CORS_FOR,
+            max_age=CORS_MAX_AGE,
         )
         self.api = apigateway.HttpApi(
             self,
@@ -88,7 +88,7 @@ class HttpApi(Construct):
             create_default_stage=False,
             cors_preflight=cors if cors_origins else None,
         )
-        log_group = delivered_logs(self, "AccessLogs", service="http-api", key=key)
+        log_group = create_vended_log_group(self, "AccessLogs", service="http-api", key=key)
         self.stage = apigateway.HttpStage(self, "Stage", http_api=self.api, stage_name=STAGE, auto_deploy=True)
         settings = cast("apigateway.CfnStage", self.stage.node.default_child)
         settings.access_log_settings = apigateway.CfnStage.AccessLogSettingsProperty(
@@ -143,5 +143,5 @@ class HttpApi(Construct):
             authorization_scopes=list(route.scopes) or None,
         )
         if not protected:
-            acknowledge(added, {"AwsSolutions-APIG4": PUBLIC})
+            acknowledge(added, {"AwsSolutions-APIG4": PUBLIC_ROUTE_REASON})
         return added

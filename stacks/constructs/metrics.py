@@ -8,7 +8,7 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 
 from edgetrain import limits
-from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.least_privilege_function import to_folder_name
 from edgetrain.cdk.served_endpoint import VARIANT
 from edgetrain.support.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK
 
@@ -17,7 +17,7 @@ HOUR: Final = Duration.hours(1)
 
 
 @dataclass(frozen=True, kw_only=True)
-class WatchedFunction:
+class MonitoredFunction:
     """A function with its physical name and its time-out."""
 
     name: str
@@ -25,13 +25,13 @@ class WatchedFunction:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Functions:
+class FunctionMetrics:
     """The metrics of one stack's functions, keyed by their state or route. `namespace` contains the custom metrics that they write."""
 
     namespace: str
-    functions: Mapping[str, WatchedFunction]
+    functions: Mapping[str, MonitoredFunction]
 
-    def function(self, name: str, metric: str, statistic: str, label: str | None = None) -> cloudwatch.Metric:
+    def get_lambda_metric(self, name: str, metric: str, statistic: str, label: str | None = None) -> cloudwatch.Metric:
         """Return one of Lambda's metrics of a function."""
         return cloudwatch.Metric(
             namespace="AWS/Lambda",
@@ -42,22 +42,22 @@ class Functions:
             label=label,
         )
 
-    def every(self, metric: str, statistic: str) -> list[cloudwatch.IMetric]:
+    def list_lambda_metrics(self, metric: str, statistic: str) -> list[cloudwatch.IMetric]:
         """Return one of Lambda's metrics for each function."""
-        return [self.function(name, metric, statistic, name) for name in self.functions]
+        return [self.get_lambda_metric(name, metric, statistic, name) for name in self.functions]
 
-    def cold_starts(self) -> list[cloudwatch.IMetric]:
+    def list_cold_start_metrics(self) -> list[cloudwatch.IMetric]:
         """Return the cold starts of each function."""
-        return [self._own(f"{name}{COLD_START}", name, "Sum", name) for name in self.functions]
+        return [self._get_custom_metric(f"{name}{COLD_START}", name, "Sum", name) for name in self.functions]
 
-    def _own(
+    def _get_custom_metric(
         self, metric: str, name: str, statistic: str, label: str | None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
         """Return a custom metric that the function `name` writes."""
         return cloudwatch.Metric(
             namespace=self.namespace,
             metric_name=metric,
-            dimensions_map={SERVICE: folder_of(name)},
+            dimensions_map={SERVICE: to_folder_name(name)},
             statistic=statistic,
             period=period,
             label=label,
@@ -65,12 +65,12 @@ class Functions:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Workflow(Functions):
+class WorkflowMetrics(FunctionMetrics):
     """The metrics of a state machine, and of the functions that it calls."""
 
     state_machine_arn: str
 
-    def executions(self, metric: str) -> cloudwatch.Metric:
+    def get_execution_metric(self, metric: str) -> cloudwatch.Metric:
         """Return one of Step Functions' metrics of the state machine."""
         return cloudwatch.Metric(
             namespace="AWS/States",
@@ -80,7 +80,7 @@ class Workflow(Functions):
             period=PERIOD,
         )
 
-    def measure(
+    def get_state_metric(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
         """Return a custom metric of `edgetrain.support.telemetry.KINDS`. Its `name` begins with that of the state that writes it.
@@ -90,7 +90,7 @@ class Workflow(Functions):
         """
         KINDS[name]
         state = max((state for state in self.functions if name.startswith(state)), key=len)
-        return self._own(name, state, statistic, label, period)
+        return self._get_custom_metric(name, state, statistic, label, period)
 
     def by_reason(self, name: str) -> cloudwatch.MathExpression:
         """Return a metric that has reasons, with one line for each reason (for a dashboard: alarms do not support searches)."""
@@ -100,73 +100,73 @@ class Workflow(Functions):
             expression=f"SEARCH('{search}', 'Sum', {PERIOD.to_seconds()})", label="", period=PERIOD, using_metrics={}
         )
 
-    def duration_percents(self) -> list[cloudwatch.MathExpression]:
+    def build_duration_percents(self) -> list[cloudwatch.MathExpression]:
         """Return the longest invocation as a percentage of its function's time-out.
 
         There is one expression for each group of functions, because an alarm supports only a limited number of metrics.
         """
         names = list(self.functions)
         starts = range(0, len(names), limits.ALARM_METRICS)
-        return [self._duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
+        return [self._build_duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
 
-    def _duration_percent(self, names: Sequence[str]) -> cloudwatch.MathExpression:
+    def _build_duration_percent(self, names: Sequence[str]) -> cloudwatch.MathExpression:
         metrics = {f"{name[0].lower()}{name[1:]}": name for name in names}
         parts = ", ".join(f"{key} / {self.functions[name].timeout_seconds * 1000:g}" for key, name in metrics.items())
         return cloudwatch.MathExpression(
             expression=f"100 * MAX([{parts}])",
             label="of the limit, %",
             period=PERIOD,
-            using_metrics={key: self.function(name, "Duration", "Maximum") for key, name in metrics.items()},
+            using_metrics={key: self.get_lambda_metric(name, "Duration", "Maximum") for key, name in metrics.items()},
         )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Federation(Workflow):
+class FederationMetrics(WorkflowMetrics):
     """The metrics of the state machine `FederatedTraining`."""
 
-    def refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
+    def build_refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
         """Return the percentage of clients in closed rounds whose update does not count."""
         return cloudwatch.MathExpression(
             expression="100 * FILL(refused, 0) / (FILL(refused, 0) + updates)",
             label="refused, %",
             period=period,
             using_metrics={
-                "refused": self.measure("CloseRoundRefused", period=period),
-                "updates": self.measure("CloseRoundUpdates", period=period),
+                "refused": self.get_state_metric("CloseRoundRefused", period=period),
+                "updates": self.get_state_metric("CloseRoundUpdates", period=period),
             },
         )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Api(Functions):
+class ApiMetrics(FunctionMetrics):
     """The metrics of the HTTP API, and of its routes' functions."""
 
     api_id: str
     stage: str
 
-    def best_score(self, task: str) -> cloudwatch.Metric:
+    def get_best_score_metric(self, task: str) -> cloudwatch.Metric:
         """Return the confidence of the best detection in an image, averaged over an hour."""
         return cloudwatch.Metric(
             namespace=self.namespace,
             metric_name="DetectObjectsBestScore",
-            dimensions_map={SERVICE: folder_of("DetectObjects"), TASK: task},
+            dimensions_map={SERVICE: to_folder_name("DetectObjects"), TASK: task},
             statistic="Average",
             period=HOUR,
             label=task,
         )
 
-    def stalled(self) -> cloudwatch.Metric:
+    def get_stalled_metric(self) -> cloudwatch.Metric:
         """Return the percentage of devices' reports about a stalled roll-out, over an hour."""
-        return self._own("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
+        return self._get_custom_metric("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
 
-    def rollouts(self) -> dict[str, cloudwatch.Metric]:
+    def get_rollout_metrics(self) -> dict[str, cloudwatch.Metric]:
         """Return two metrics: `failed` counts devices on which a version failed, and `halted` the roll-outs that this halted."""
         return {
-            name: self._own(f"AddDeviceReport{name.title()}", "AddDeviceReport", "Sum", None)
+            name: self._get_custom_metric(f"AddDeviceReport{name.title()}", "AddDeviceReport", "Sum", None)
             for name in ("failed", "halted")
         }
 
-    def answers(self, metric: str, statistic: str) -> cloudwatch.Metric:
+    def get_gateway_metric(self, metric: str, statistic: str) -> cloudwatch.Metric:
         """Return one of API Gateway's metrics of the stage."""
         return cloudwatch.Metric(
             namespace="AWS/ApiGateway",
@@ -178,7 +178,7 @@ class Api(Functions):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Endpoint:
+class EndpointMetrics:
     """The metrics of the SageMaker endpoint with this physical name."""
 
     name: str
@@ -195,11 +195,11 @@ class Endpoint:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Watched:
+class MonitoredResources:
     """Everything that is monitored, with endpoints by task."""
 
-    federation: Federation
-    central: Workflow
-    api: Api
-    endpoints: Mapping[str, Endpoint]
-    shared_endpoint: Endpoint | None
+    federation: FederationMetrics
+    central: WorkflowMetrics
+    api: ApiMetrics
+    endpoints: Mapping[str, EndpointMetrics]
+    shared_endpoint: EndpointMetrics | None

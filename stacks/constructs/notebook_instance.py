@@ -13,18 +13,18 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys
-from edgetrain.cdk.access import acknowledge_access, statements_of
+from edgetrain.cdk.access import acknowledge_access, build_statements
 from edgetrain.cdk.nag import acknowledge, acknowledge_resources
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access, Objects, Rows
-from stacks.packaging.notebooks import notebook_project
+from stacks.packaging.notebooks import build_notebook_project
 
 #: It includes Python 3.12.
 PLATFORM: Final = "notebook-al2023-v1"
 #: TensorFlow, the CDK and the embedded cloud need about 4 GB.
 VOLUME_GIGABYTES: Final = 20
 IDLE_MINUTES: Final = 60
-START: Final = Path(__file__).with_name("notebook_start.sh")
+START_SCRIPT: Final = Path(__file__).with_name("notebook_start.sh")
 TRAINING_LOGS: Final = "/aws/sagemaker/TrainingJobs"
 OWN_LOGS: Final = "/aws/sagemaker/NotebookInstances"
 TASKS: Final = f"{keys.TASKS_PREFIX}*"
@@ -39,11 +39,11 @@ ACCESS: Final = Access(
         Rows(actions=("BatchGetItem",), partitions=("RUN#*#CLIENT#*",)),
     ),
 )
-IN_NO_VPC: Final = {
+NO_VPC_REASONS: Final = {
     "AwsSolutions-SM1": "a VPC would have to be the account's; the instance only accepts connections that SageMaker authenticates",
     "AwsSolutions-SM3": "it installs the project's packages from the internet; its role limits its access to the account",
 }
-IDS_COME_LATER: Final = (
+GENERATED_IDS_REASON: Final = (
     "the ids of stacks, executions and log streams are generated at creation; their names belong to this application"
 )
 
@@ -64,13 +64,13 @@ class NotebookInstance(Construct):
         machines: Sequence[sfn.StateMachine],
     ) -> None:
         super().__init__(scope, construct_id)
-        project = assets.Asset(self, "Project", path=str(notebook_project()))
+        project = assets.Asset(self, "Project", path=str(build_notebook_project()))
         settings = {"Project": project.s3_object_url, "IdleMinutes": str(IDLE_MINUTES)}
         hook = sagemaker.CfnNotebookInstanceLifecycleConfig.NotebookInstanceLifecycleHookProperty(
-            content=Fn.base64(Fn.sub(START.read_text(), settings))
+            content=Fn.base64(Fn.sub(START_SCRIPT.read_text(), settings))
         )
         lifecycle = sagemaker.CfnNotebookInstanceLifecycleConfig(self, "Lifecycle", on_start=[hook])
-        role = self._role(storage, project, machines)
+        role = self._create_role(storage, project, machines)
         key = kms.Key(
             self,
             "Key",
@@ -94,27 +94,27 @@ class NotebookInstance(Construct):
                 )
             ),
         )
-        acknowledge(instance, IN_NO_VPC)
+        acknowledge(instance, NO_VPC_REASONS)
         # A separate policy, because the instance needs the role, and this policy needs the instance.
         stops = iam.PolicyStatement(actions=["sagemaker:StopNotebookInstance"], resources=[instance.ref])
         iam.Policy(self, "StopsItself", roles=[role], statements=[stops])
         self.name = instance.attr_notebook_instance_name
 
-    def _role(self, storage: Storage, project: assets.Asset, machines: Sequence[sfn.StateMachine]) -> iam.Role:
+    def _create_role(self, storage: Storage, project: assets.Asset, machines: Sequence[sfn.StateMachine]) -> iam.Role:
         """Create the instance's role, which allows exactly the calls that the notebooks' libraries make."""
         stack = Stack.of(self)
         stacks, logs, own_logs, *executions = (
             ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*"),
             ("logs", f"log-group:{TRAINING_LOGS}*"),
             ("logs", f"log-group:{OWN_LOGS}*"),
-            *(("states", f"execution:{_name(machine)}:*") for machine in machines),
+            *(("states", f"execution:{_get_machine_name(machine)}:*") for machine in machines),
         )
         grants = {
-            ("cloudformation:DescribeStacks",): [_arn(stack, *stacks)],
+            ("cloudformation:DescribeStacks",): [_format_arn(stack, *stacks)],
             ("states:StartExecution",): [machine.state_machine_arn for machine in machines],
-            ("states:DescribeExecution",): [_arn(stack, *execution) for execution in executions],
-            ("logs:DescribeLogStreams", "logs:GetLogEvents"): [_arn(stack, *logs)],
-            ("logs:CreateLogGroup", "logs:CreateLogStream", "logs:PutLogEvents"): [_arn(stack, *own_logs)],
+            ("states:DescribeExecution",): [_format_arn(stack, *execution) for execution in executions],
+            ("logs:DescribeLogStreams", "logs:GetLogEvents"): [_format_arn(stack, *logs)],
+            ("logs:CreateLogGroup", "logs:CreateLogStream", "logs:PutLogEvents"): [_format_arn(stack, *own_logs)],
             ("s3:GetObject",): [project.bucket.arn_for_objects(project.s3_object_key)],
         }
         statements = [iam.PolicyStatement(actions=list(actions), resources=arns) for actions, arns in grants.items()]
@@ -122,34 +122,36 @@ class NotebookInstance(Construct):
             self,
             "Role",
             assumed_by=iam.ServicePrincipal("sagemaker.amazonaws.com"),
-            inline_policies={"Grants": iam.PolicyDocument(statements=[*statements, *statements_of(ACCESS, storage)])},
+            inline_policies={
+                "Grants": iam.PolicyDocument(statements=[*statements, *build_statements(ACCESS, storage)])
+            },
         )
         acknowledge_access(ACCESS, role, storage)
         spelled = (
             stacks,
             logs,
             own_logs,
-            *(("states", f"execution:{_spelled(machine, stack)}:*") for machine in machines),
+            *(("states", f"execution:{_format_machine_name_for_nag(machine, stack)}:*") for machine in machines),
         )
         patterns = (
             f"arn:<AWS::Partition>:{service}:<AWS::Region>:<AWS::AccountId>:{resource}" for service, resource in spelled
         )
-        acknowledge_resources(role, patterns, IDS_COME_LATER)
+        acknowledge_resources(role, patterns, GENERATED_IDS_REASON)
         return role
 
 
-def _arn(stack: Stack, service: str, resource: str) -> str:
+def _format_arn(stack: Stack, service: str, resource: str) -> str:
     return stack.format_arn(service=service, resource=resource, arn_format=ArnFormat.NO_RESOURCE_NAME)
 
 
-def _name(machine: sfn.StateMachine) -> str:
+def _get_machine_name(machine: sfn.StateMachine) -> str:
     return cast("sfn.CfnStateMachine", machine.node.default_child).attr_name
 
 
-def _spelled(machine: sfn.StateMachine, reader: Stack) -> str:
+def _format_machine_name_for_nag(machine: sfn.StateMachine, reader: Stack) -> str:
     """Return the machine's name as cdk-nag spells it in the stack that reads it."""
     owner = Stack.of(machine)
     if owner.stack_name == reader.stack_name:
-        return f"<{owner.resolve(_name(machine))['Fn::GetAtt'][0]}.Name>"
-    exported: str = owner.resolve(owner.export_value(_name(machine)))["Fn::ImportValue"]
+        return f"<{owner.resolve(_get_machine_name(machine))['Fn::GetAtt'][0]}.Name>"
+    exported: str = owner.resolve(owner.export_value(_get_machine_name(machine)))["Fn::ImportValue"]
     return exported

@@ -12,12 +12,12 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys, limits
-from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, without_resource
-from edgetrain.cdk.delivered_logs import delivered_logs
-from edgetrain.cdk.invocation import invoke
+from edgetrain.cdk.access import NO_RESOURCE_REASON, STATE_MACHINE_TRACES_AND_LOGS, allow_without_resource
+from edgetrain.cdk.delivered_logs import create_vended_log_group
+from edgetrain.cdk.invocation import create_invoke_state
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.state_functions import StateSpec, create_state_functions
 from edgetrain.cdk.storage import Storage
 from edgetrain.contracts import VersionPromotion
 from edgetrain.deployment.targets import Target
@@ -50,14 +50,16 @@ class PromotionWorkflow(Construct):
         )
         environment = inference.make_environment(Stack.of(self))
         spec = StateSpec(access=access, timeout_seconds=limits.PROMOTION_SECONDS, environment=environment)
-        self.functions = state_functions(
+        self.functions = create_state_functions(
             scope, {STATE: spec}, target=target, layers=layers, storage=storage, lambdas=lambdas
         )
         function = self.functions[STATE]
-        serve = invoke(self, STATE, function, {field: f"$.{field}" for field in VersionPromotion.model_fields})
+        serve = create_invoke_state(
+            self, STATE, function, {field: f"$.{field}" for field in VersionPromotion.model_fields}
+        )
         statements = [
             iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[function.function.function_arn]),
-            without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
+            allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
         ]
         role = iam.Role(
             self,
@@ -65,8 +67,8 @@ class PromotionWorkflow(Construct):
             assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
             inline_policies={"Grants": iam.PolicyDocument(statements=statements)},
         )
-        acknowledge_resources(role, ["*"], NO_RESOURCE)
-        log_group = delivered_logs(self, "Logs", service="states", key=storage.key)
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
+        log_group = create_vended_log_group(self, "Logs", service="states", key=storage.key)
         self.state_machine = sfn.StateMachine(
             self,
             "Machine",

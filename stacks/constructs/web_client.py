@@ -11,9 +11,9 @@ from stacks.identity import Identity
 
 #: The scopes that the web app requests on behalf of a person. The others are for machine users: people get those rights by groups.
 WEB_SCOPES: Final = ("detect", "contribute")
-ACCESS_FOR: Final = Duration.minutes(60)
+ACCESS_TOKEN_VALIDITY: Final = Duration.minutes(60)
 #: Maximum time that an open page can be used without signing in again.
-REFRESH_FOR: Final = Duration.days(1)
+REFRESH_TOKEN_VALIDITY: Final = Duration.days(1)
 
 
 class WebClient(Construct):
@@ -52,9 +52,9 @@ class WebClient(Construct):
             supported_identity_providers=[cognito.UserPoolClientIdentityProvider.COGNITO],
             prevent_user_existence_errors=True,
             enable_token_revocation=True,
-            access_token_validity=ACCESS_FOR,
-            id_token_validity=ACCESS_FOR,
-            refresh_token_validity=REFRESH_FOR,
+            access_token_validity=ACCESS_TOKEN_VALIDITY,
+            id_token_validity=ACCESS_TOKEN_VALIDITY,
+            refresh_token_validity=REFRESH_TOKEN_VALIDITY,
         )
         # Passwords are typed into the sign-in page and never pass through the pool's API, so only refreshing remains.
         # The CDK omits such a short list, and Cognito would then allow more.

@@ -21,7 +21,7 @@ API_PATHS: Final = "/api/*"
 API_TIMEOUT: Final = Duration.seconds(30)
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: CloudFront caches these errors for ten seconds by default, including the API's.
-NOT_KEPT: Final = (400, 403, 404, 405, 414, 500, 501, 502, 503, 504)
+UNCACHED_STATUSES: Final = (400, 403, 404, 405, 414, 500, 501, 502, 503, 504)
 TWO_YEARS: Final = Duration.days(730)
 
 PRICE_CLASSES: Final = {
@@ -33,7 +33,7 @@ PRICE_CLASSES: Final = {
 #: The site may use the camera, but no other sensors of a device.
 PERMISSIONS: Final = "camera=(self), microphone=(), geolocation=(), payment=(), usb=()"
 
-NO_ACCESS_LOGS: Final = (
+NO_ACCESS_LOGS_REASON: Final = (
     "the bucket contains files that `edgetrain web publish` built from public source, and only CloudFront reads it. "
     "If you need an audit trail, enable CloudTrail's data events for the account."
 )
@@ -48,7 +48,7 @@ REASONS: Final = {
         "calls are in the functions' logs."
     ),
 }
-OWN_CERTIFICATE: Final = (
+DEFAULT_CERTIFICATE_REASON: Final = (
     "without the user's own domain (-c web_domain=... -c web_certificate=...) the site has CloudFront's own certificate, for which "
     "CloudFront chooses the oldest protocol itself; browsers negotiate TLS 1.3, and HSTS keeps them on TLS."
 )
@@ -114,14 +114,15 @@ class WebSite(Construct):
             pictures: the bucket with the images that reviewers see.
         """
         super().__init__(scope, construct_id)
-        self.bucket = self._bucket()
-        headers = self._headers(
-            connects_to=[sign_in_url, *_origins_of(models), *_origins_of(runs)], shows=_origins_of(pictures)
+        self.bucket = self._create_bucket()
+        headers = self._create_headers_policy(
+            connects_to=[sign_in_url, *_list_bucket_origins(models), *_list_bucket_origins(runs)],
+            shows=_list_bucket_origins(pictures),
         )
-        self.distribution = self._distribution(settings, api_host, headers)
+        self.distribution = self._create_distribution(settings, api_host, headers)
         self.url = f"https://{settings.domain or self.distribution.distribution_domain_name}"
 
-    def _bucket(self) -> s3.Bucket:
+    def _create_bucket(self) -> s3.Bucket:
         """Create the private bucket. It is deleted with the stack if it is empty (`edgetrain web remove`): its content can be rebuilt."""
         bucket = s3.Bucket(
             self,
@@ -136,14 +137,14 @@ class WebSite(Construct):
             ],
             removal_policy=RemovalPolicy.DESTROY,
         )
-        acknowledge(bucket, {"AwsSolutions-S1": NO_ACCESS_LOGS})
+        acknowledge(bucket, {"AwsSolutions-S1": NO_ACCESS_LOGS_REASON})
         return bucket
 
-    def _distribution(
+    def _create_distribution(
         self, settings: WebSettings, api_host: str, headers: cloudfront.ResponseHeadersPolicy
     ) -> cloudfront.Distribution:
         access = cloudfront.S3OriginAccessControl(
-            self, "AccessControl", origin_access_control_name=_account_wide_name("site")
+            self, "AccessControl", origin_access_control_name=_make_account_wide_name("site")
         )
         custom_domain: dict[str, Any] = {}
         if settings.domain and settings.certificate:
@@ -160,7 +161,7 @@ class WebSite(Construct):
             minimum_protocol_version=cloudfront.SecurityPolicyProtocol.TLS_V1_2_2021,
             price_class=settings.price_class,
             error_responses=[
-                cloudfront.ErrorResponse(http_status=status, ttl=Duration.seconds(0)) for status in NOT_KEPT
+                cloudfront.ErrorResponse(http_status=status, ttl=Duration.seconds(0)) for status in UNCACHED_STATUSES
             ],
             # The file's own Cache-Control header defines how long it may be cached (edgetrain/sdk/cloud/web_site.py).
             default_behavior=cloudfront.BehaviorOptions(
@@ -189,21 +190,21 @@ class WebSite(Construct):
             },
             **custom_domain,
         )
-        reasons = REASONS if custom_domain else {**REASONS, "AwsSolutions-CFR4": OWN_CERTIFICATE}
+        reasons = REASONS if custom_domain else {**REASONS, "AwsSolutions-CFR4": DEFAULT_CERTIFICATE_REASON}
         acknowledge(distribution, reasons)
         return distribution
 
-    def _headers(self, *, connects_to: list[str], shows: list[str]) -> cloudfront.ResponseHeadersPolicy:
+    def _create_headers_policy(self, *, connects_to: list[str], shows: list[str]) -> cloudfront.ResponseHeadersPolicy:
         """Create the security headers of every response. The page may fetch from `connects_to`, and show images from `shows`."""
         header = cloudfront.ResponseCustomHeader
         return cloudfront.ResponseHeadersPolicy(
             self,
             "Headers",
-            response_headers_policy_name=_account_wide_name("site"),
+            response_headers_policy_name=_make_account_wide_name("site"),
             comment="Edgetrain: the web app's security headers",
             security_headers_behavior=cloudfront.ResponseSecurityHeadersBehavior(
                 content_security_policy=cloudfront.ResponseHeadersContentSecurityPolicy(
-                    content_security_policy=content_security_policy(connects_to, shows), override=True
+                    content_security_policy=build_content_security_policy(connects_to, shows), override=True
                 ),
                 content_type_options=cloudfront.ResponseHeadersContentTypeOptions(override=True),
                 referrer_policy=cloudfront.ResponseHeadersReferrerPolicy(
@@ -223,7 +224,7 @@ class WebSite(Construct):
         )
 
 
-def content_security_policy(connects_to: list[str], shows: list[str]) -> str:
+def build_content_security_policy(connects_to: list[str], shows: list[str]) -> str:
     """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`, and compile WebAssembly."""
     directives = {
         "default-src": ["'self'"],
@@ -240,7 +241,7 @@ def content_security_policy(connects_to: list[str], shows: list[str]) -> str:
     return "; ".join(" ".join([name, *sources]) for name, sources in directives.items())
 
 
-def _origins_of(bucket: s3.IBucket) -> list[str]:
+def _list_bucket_origins(bucket: s3.IBucket) -> list[str]:
     """Return the hosts of a bucket's presigned URLs: SDKs use one or the other."""
     return [
         f"https://{bucket.bucket_name}.s3.{Aws.REGION}.amazonaws.com",
@@ -248,6 +249,6 @@ def _origins_of(bucket: s3.IBucket) -> list[str]:
     ]
 
 
-def _account_wide_name(what: str) -> str:
+def _make_account_wide_name(what: str) -> str:
     """Return a name that is unique in the account, for resources of CloudFront, which are neither regional nor tied to a stack."""
     return Fn.join("-", [Aws.STACK_NAME, Aws.REGION, what])

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import UsageError
-from stacks.packaging.serving import image_context
+from stacks.packaging.serving import build_image_context
 from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "notebooks"
@@ -19,14 +19,14 @@ FILES: Final = (
 )
 
 
-def notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path:
+def build_notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path:
     """Return a cached folder with the project's files that a notebook instance needs, in the project's layout.
 
     Raises:
         UsageError: `project` is not a checkout, and therefore has no notebooks.
     """
     check_notebooks(project)
-    return image_context(cache, project, FILES)
+    return build_image_context(cache, project, FILES)
 
 
 def check_notebooks(project: Path = PROJECT) -> None:

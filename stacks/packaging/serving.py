@@ -56,18 +56,18 @@ def build_serving(tasks: Sequence[str], cache: Path = CACHE) -> ServingArtifacts
         PermanentError: a first model cannot be created, because its source is not installed, or is not the expected one.
     """
     return ServingArtifacts(
-        image=image_context(cache / "image"),
-        training_image=image_context(cache / "training-image", patterns=TRAINING_CONTEXT),
-        first_models={task: _first_model(task, cache / "models") for task in tasks if task in FIRST_MODELS},
+        image=build_image_context(cache / "image"),
+        training_image=build_image_context(cache / "training-image", patterns=TRAINING_CONTEXT),
+        first_models={task: _build_first_model(task, cache / "models") for task in tasks if task in FIRST_MODELS},
     )
 
 
-def image_context(cache: Path, project: Path = PROJECT, patterns: Sequence[str] = SERVING_CONTEXT) -> Path:
+def build_image_context(cache: Path, project: Path = PROJECT, patterns: Sequence[str] = SERVING_CONTEXT) -> Path:
     """Return a cached folder with the files of `project` that match `patterns`, for use as a Docker build context."""
     return cached_folder(cache, contents(project, patterns))
 
 
-def _first_model(task: str, cache: Path) -> FirstModel:
+def _build_first_model(task: str, cache: Path) -> FirstModel:
     file = cached_folder(cache, {MODEL: FIRST_MODELS[task]()}) / MODEL
     with tarfile.open(file) as archive, archive.extractfile(keys.DETECTOR_FILE) as detector:  # type: ignore[union-attr] # it is a file
         return FirstModel(file, DetectorSpec.model_validate_json(detector.read()))

@@ -20,7 +20,7 @@ from edgetrain.support.grants import Access, Rows
 AUTHORISER: Final = "AuthoriseDevice"
 
 
-def device_authoriser(
+def create_device_authoriser(
     scope: Construct,
     *,
     target: Target,

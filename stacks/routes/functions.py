@@ -14,10 +14,10 @@ from aws_cdk import aws_kms as kms
 from edgetrain.api.http import CHANGES_TABLE
 from edgetrain.api.routes import routes_by_function
 from edgetrain.api.routes.base import DATA, MACHINE, MODELS, RECORDS_CHANGES, RUNS, STATE_TABLE, Function
-from edgetrain.cdk.access import without_resource
+from edgetrain.cdk.access import allow_without_resource
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.sites.waking import let_wake_sites
+from edgetrain.cdk.sites.waking import grant_wake_sites
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.support.grants import Access, Objects
@@ -57,7 +57,7 @@ class RouteFunctions:
     federated: FederatedStack
     promotion: PromotionWorkflow
     urls: Mapping[str, str]
-    keeps_pictures: bool
+    keeps_images: bool
     signs_rollouts: bool
 
     def create(self, name: str) -> LeastPrivilegeFunction:
@@ -75,9 +75,9 @@ class RouteFunctions:
             kind="route",
             name=name,
             target=self.target,
-            layers=self.layers.with_another(*spec.extras),
-            access=self._access(spec),
-            grants=self._grants(spec),
+            layers=self.layers.select_layers(*spec.extras),
+            access=self._build_access(spec),
+            grants=self._build_grants(spec),
             storage=self.storage,
             environment={variable: value for variable in spec.variables if (value := values[variable]) is not None},
             memory_mb=spec.memory_mb,
@@ -85,13 +85,13 @@ class RouteFunctions:
             lambdas=self.lambdas,
         )
         if spec.wakes_sites:
-            let_wake_sites(function, function.role)
+            grant_wake_sites(function, function.role)
         return function
 
-    def _access(self, spec: Function) -> Access:
+    def _build_access(self, spec: Function) -> Access:
         """Return the function's own grants, with those on endpoints and on executions."""
         if spec.endpoints == "invokes":  # it cannot read the images that it has stored
-            stores = self.keeps_pictures and "PICTURES_BUCKET" in spec.variables
+            stores = self.keeps_images and "PICTURES_BUCKET" in spec.variables
             return replace(
                 spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=self.inference.arns
             )
@@ -104,7 +104,7 @@ class RouteFunctions:
             answers=(machine,) if spec.answers_rounds else (),
         )
 
-    def _grants(self, spec: Function) -> list[iam.PolicyStatement]:
+    def _build_grants(self, spec: Function) -> list[iam.PolicyStatement]:
         """Return the statements that `Access` cannot express: for the publisher's key, the mask keeper and the account's quota."""
         grants = [
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
@@ -113,7 +113,7 @@ class RouteFunctions:
         if spec.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
             grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
         if spec.reads_quota:
-            grants.append(without_resource("lambda:GetAccountSettings"))
+            grants.append(allow_without_resource("lambda:GetAccountSettings"))
         return grants
 
     @cached_property
@@ -143,7 +143,7 @@ class RouteFunctions:
             MODELS: storage.models.bucket_name,
             STATE_TABLE: storage.state_table.table_name,
             CHANGES_TABLE: storage.state_table.table_name,
-            "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_pictures else None,
+            "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_images else None,
             "SHARED_ENDPOINT": None,
             **self.inference.make_environment(self.stack),
             "FIRST_VERSIONS": json.dumps({task: one.first and one.first.version for task, one in endpoints.items()}),

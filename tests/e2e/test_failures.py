@@ -42,7 +42,7 @@ def test_a_file_that_is_too_large(see, tmp_path):
     assert page.message().startswith("This file is too large")
 
 
-def test_a_file_that_is_no_picture(see, tmp_path):
+def test_a_file_that_is_no_image(see, tmp_path):
     text = tmp_path / "letter.jpg"
     text.write_text("Dear Sir or Madam")
     page = see()

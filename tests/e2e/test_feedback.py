@@ -122,7 +122,7 @@ def test_nothing_is_there(correcting, store):
     assert only(store).objects == ()
 
 
-def test_a_picture_that_expired_is_sent_again(site, correcting, store, watch):
+def test_an_image_that_expired_is_sent_again(site, correcting, store, watch):
     page = correcting()
     s3, bucket = site.api.cloud.connection.client("s3"), site.api.outputs.data_bucket
     for entry in s3.list_objects_v2(Bucket=bucket, Prefix="incoming/").get("Contents", []):

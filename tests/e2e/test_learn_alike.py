@@ -16,8 +16,8 @@ from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.contracts import TaskSpec, Ticket
 from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.assignment import assignment_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.federated.protocol.assignment import make_assignment
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.tasks.builtin.femnist import Femnist
@@ -142,7 +142,7 @@ def python_update(ticket: Ticket, drawings: Path) -> dict[str, np.ndarray]:
         weights.decode(base),
         x,
         {spec.y[0].name: y},
-        assignment_of(ticket),
+        make_assignment(ticket),
         deadline=math.inf,
     )
     return weights.decode(update.body)

@@ -9,8 +9,8 @@ import requests
 
 from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.assignment import draws_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.runtime.training_program import TrainingProgram
 from tests.helpers.models.layer_table import CLASSES, RANDOM, TRAINED, bounded, deep
 from tests.helpers.models.networks import exported_of
 from tests.helpers.models.recurrent_table import LOOPED
@@ -87,7 +87,7 @@ def test_a_browser_trains_layers_as_python_does(case, worker, visit):
     x = rng.uniform(0, 1, (EXAMPLES, *made.spec.x.shape)).astype(np.float32)
     y = rng.integers(0, CLASSES, EXAMPLES)
     program = TrainingProgram(made.program, made.spec, "litert")
-    python = program.train(base, x, {"y": y}, SETTINGS, draws_of(SEED, ROUND, CLIENT), deadline=None).weights
+    python = program.train(base, x, {"y": y}, SETTINGS, make_client_rng(SEED, ROUND, CLIENT), deadline=None).weights
     files = {"program": made.program, "spec": made.spec.model_dump_json().encode(), "weights": weights.encode(base)}
     given = {
         "worker": worker,

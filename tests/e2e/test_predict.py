@@ -133,7 +133,7 @@ def test_a_form_and_a_file_of_rows(phone, watch, tmp_path, where):
 
 
 @pytest.mark.parametrize("where", slow_except(PLACES, "this device"))
-def test_arrays_and_pictures(phone, pictures, tmp_path, where):
+def test_arrays_and_images(phone, pictures, tmp_path, where):
     page = phone("activity")
     page.run_on(where)
     np.save(file := tmp_path / "window.npy", np.random.default_rng(0).normal(size=(12, 2)))

@@ -11,7 +11,7 @@ from tests.helpers.browser.page import overlap
 from tests.helpers.browser.site import PASSWORD, PHONE
 
 
-def test_sign_in_take_a_picture_sign_out(site, visit):
+def test_sign_in_take_an_image_sign_out(site, visit):
     """Use the real sign-in page, and a camera that shows a photograph of a person."""
     page = visit()
     page.sign_in(site.person, PASSWORD)
@@ -123,7 +123,7 @@ def test_a_large_photograph_is_scaled_in_the_browser(see, pictures, tmp_path):
     assert "from 4200 x 2794 to 4096 x" in page.page.get_by_role("note").inner_text()
 
 
-def test_a_picture_in_which_nothing_is_found(see, tmp_path):
+def test_an_image_in_which_nothing_is_found(see, tmp_path):
     plain = tmp_path / "plain.png"
     Image.new("RGB", (400, 300), (120, 130, 140)).save(plain)
     page = see()

@@ -57,8 +57,8 @@ def device(deployment, tmp_path_factory):
 
 def stretched(file, side):
     """Scale an image with Pillow alone, first along x."""
-    with Image.open(file) as picture:
-        narrow = picture.convert("RGB").resize((side, picture.height), Image.Resampling.BILINEAR)
+    with Image.open(file) as image:
+        narrow = image.convert("RGB").resize((side, image.height), Image.Resampling.BILINEAR)
         return np.asarray(narrow.resize((side, side), Image.Resampling.BILINEAR), np.float32)
 
 

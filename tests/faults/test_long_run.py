@@ -28,10 +28,10 @@ def test_300_rounds_are_played_by_six_executions(cloud: FaultyCloud) -> None:
     assert (run.status, run.execution_arn, len(run.rounds)) == ("SUCCEEDED", started.execution_arn, ROUNDS)
     lengths = _histories(cloud, started.execution_arn)
     first = lengths.pop(started.execution_arn)
-    of_rounds = limits.ROUNDS_PER_EXECUTION * (hand_over.EVENTS_OF_ROUND + hand_over.EVENTS_OF_TILE)
-    assert first == hand_over.EVENTS_ONCE + of_rounds + 5 * hand_over.EVENTS_OF_HAND_OVER
+    of_rounds = limits.ROUNDS_PER_EXECUTION * (hand_over.EVENTS_PER_ROUND + hand_over.EVENTS_PER_TILE)
+    assert first == hand_over.EVENTS_PER_RUN + of_rounds + 5 * hand_over.EVENTS_PER_HAND_OVER
     assert len(lengths) == 5
-    assert all(of_rounds < length <= of_rounds + hand_over.EVENTS_ONCE for length in lengths.values())
+    assert all(of_rounds < length <= of_rounds + hand_over.EVENTS_PER_RUN for length in lengths.values())
 
 
 def _histories(cloud: FaultyCloud, first: str) -> dict[str, int]:

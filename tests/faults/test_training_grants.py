@@ -78,7 +78,7 @@ def accept_feedback(cloud: FaultyCloud, task: str, name: str) -> None:
     row = Feedback(
         id=name,
         task=task,
-        picture_key=keys.feedback_picture(task, name, "jpg"),
+        picture_key=keys.feedback_image(task, name, "jpg"),
         sha256=hashlib.sha256(body).hexdigest(),
         width=192,
         height=192,

@@ -5,7 +5,7 @@ import io
 import tarfile
 from dataclasses import dataclass, field
 
-from edgetrain.central.start_training import Platform
+from edgetrain.central_steps.start_training import Platform
 from edgetrain.contracts import Feedback, TrainedFile, TrainedModel
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:CentralTraining:first"

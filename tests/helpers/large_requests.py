@@ -69,9 +69,9 @@ def requests():
     yield "empty lists", "prices", JSON, instances([[]] * 1_000_000), INVALID
     yield "a text among numbers", "prices", JSON, instances(["x" * 1_000_000, *[1] * 1_000_000]), INVALID
     yield "an array's header", "prices", NPY, npy_header((10**10, 3)), LARGE
-    yield "most pixels", "surfaces", JSON, instances(*[image(limits.PICTURE_SIDE)] * 2), ANSWERED
-    yield "pixels together", "surfaces", JSON, instances(*[image(limits.PICTURE_SIDE)] * limits.MAX_INSTANCES), LARGE
-    yield "a side", "surfaces", JSON, instances(image(limits.PICTURE_SIDE + 1)), LARGE
+    yield "most pixels", "surfaces", JSON, instances(*[image(limits.IMAGE_SIDE)] * 2), ANSWERED
+    yield "pixels together", "surfaces", JSON, instances(*[image(limits.IMAGE_SIDE)] * limits.MAX_INSTANCES), LARGE
+    yield "a side", "surfaces", JSON, instances(image(limits.IMAGE_SIDE + 1)), LARGE
 
 
 def main():

@@ -13,14 +13,14 @@ import pytest
 from edgetrain import limits
 from edgetrain.deployment.packaging.archive import write_zip
 from edgetrain.errors import UsageError
-from stacks.checks import CHECKS, Synthesised, check_assembly, problems, read_assembly
+from stacks.checks import CHECKS, SynthesisedStack, check_assembly, find_problems, read_assembly
 from tests.helpers.templates.functions import FUNCTIONS
 from tests.helpers.templates.reading import EDGE, FEDERATED, OBSERVABILITY, STACKS, Assembly, short
 
 Break = Callable[[dict[str, Any]], None]
 
 
-def stack_of(assembly: Assembly, name: str) -> Synthesised:
+def stack_of(assembly: Assembly, name: str) -> SynthesisedStack:
     (found,) = (stack for stack in read_assembly(assembly.folder) if stack.name == name)
     return replace(found, template=copy.deepcopy(found.template))
 
@@ -156,7 +156,7 @@ def test_a_resource_that_aws_would_refuse(
         if short(logical_id) == resource
     )
     broken(found["Properties"])
-    (result,) = problems(stack)
+    (result,) = find_problems(stack)
     assert result.startswith(f"{name}, {logical_id}: ")
     assert sentence in result
 
@@ -177,7 +177,7 @@ def test_code_that_does_not_fit(aws: Assembly, tmp_path: Path, monkeypatch: pyte
     archive = tmp_path / "large.zip"
     write_zip({"a": b"x" * 400, "b": b"x" * 601}, archive)
     files = {**stack.files, layers[0]["Properties"]["Content"]["S3Key"].removesuffix(".zip"): archive}
-    result = list(problems(replace(stack, files=files)))
+    result = list(find_problems(replace(stack, files=files)))
     assert any("the layer, unpacked, is 1001 bytes: AWS takes at most 1000 bytes" in message for message in result)
     assert any("Function" in message and "the code with its layers, unpacked, is" in message for message in result)
 
@@ -197,9 +197,9 @@ def test_code_that_does_not_fit(aws: Assembly, tmp_path: Path, monkeypatch: pyte
     ],
 )
 def test_a_template_that_aws_would_refuse(change: dict[str, Any], sentence: str) -> None:
-    good = Synthesised(name="Good", template={"Resources": {}}, size=2, files={})
-    assert list(problems(good)) == []
-    (result,) = problems(replace(good, **change))
+    good = SynthesisedStack(name="Good", template={"Resources": {}}, size=2, files={})
+    assert list(find_problems(good)) == []
+    (result,) = find_problems(replace(good, **change))
     assert sentence in result
 
 

@@ -489,7 +489,7 @@ def test_no_other_origin_may_read_unless_it_is_named(aws: Assembly, settled: Ass
     assert "AllowCredentials" not in cors
 
 
-def test_without_picture_storage_no_function_can_store_any(settled: Assembly) -> None:
+def test_without_image_storage_no_function_can_store_any(settled: Assembly) -> None:
     role = settled.resources(EDGE, "AWS::IAM::Role")["DetectObjectsFunctionRole"]
     assert grants(role) == expected("DetectObjects", ENDPOINTS)
     result = properties(settled, "Lambda::Function")["DetectObjectsFunction"]["Environment"]["Variables"]
@@ -560,7 +560,7 @@ def test_the_document_in_the_documentation_is_the_one_that_is_served() -> None:
     assert (PROJECT / "docs" / "openapi.json").read_text() == text_of(document()), "write it again: make generate"
 
 
-def test_a_picture_is_kept_for_a_day(aws: Assembly) -> None:
+def test_an_image_is_kept_for_a_day(aws: Assembly) -> None:
     bucket = aws.resources("EdgetrainStorage", "AWS::S3::Bucket")["DataBucket"]["Properties"]
     rules = {rule["Id"]: rule for rule in bucket["LifecycleConfiguration"]["Rules"]}
     assert set(rules) == {"AbandonedUploads", "IncomingPictures"}
@@ -570,4 +570,4 @@ def test_a_picture_is_kept_for_a_day(aws: Assembly) -> None:
         "ExpirationInDays": 1,
         "Status": "Enabled",
     }
-    assert keys.incoming_picture("x", "jpg").startswith(rules["IncomingPictures"]["Prefix"])
+    assert keys.incoming_image("x", "jpg").startswith(rules["IncomingPictures"]["Prefix"])

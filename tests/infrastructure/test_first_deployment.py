@@ -12,7 +12,7 @@ from edgetrain.deployment.packaging.contexts import DOCKERFILE
 from edgetrain.deployment.targets import aws_target
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK
 from localcloud.sagemaker.dockerfile import stages
-from stacks.checks import Synthesised, check_assembly, problems
+from stacks.checks import SynthesisedStack, check_assembly, find_problems
 from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import INFERENCE, STACKS, Assembly
@@ -33,7 +33,7 @@ def test_each_stack_looks_up_few_outputs_and_more_are_refused(aws: Assembly) -> 
     assert 0 < max(counts) <= limits.STACK_LOOK_UPS // 2
     look_up = {"Fn::GetStackOutput": {"StackName": "Other", "OutputName": "Name"}}
     many = {"Resources": {"Topic": {"Type": "AWS::SNS::Topic", "Properties": {"Tags": [look_up] * 25}}}}
-    (problem,) = problems(Synthesised("Many", many, 1, {}))
+    (problem,) = find_problems(SynthesisedStack("Many", many, 1, {}))
     assert "looks up other stacks' outputs 25 times" in problem
 
 

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.cdk.least_privilege_function import folder_of
-from edgetrain.cdk.rounds import READS_SEEDS
+from edgetrain.cdk.least_privilege_function import to_folder_name
+from edgetrain.cdk.rounds import STATES_READING_SEEDS
 from edgetrain.reporting.costs import MEMORY_MB
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, RECORDING, ROUTES, STATE_TABLE
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.quick
 
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
 WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}", "${LayersRuntime}"]
-WITH_PICTURES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]
+WITH_IMAGES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]
 WITH_SIGNATURES = ["${LayersCode}", "${LayersDependencies}", "${LayersSignatures}"]
 WITH_ACCOUNTING = ["${LayersAccounting}", "${LayersCode}", "${LayersDependencies}"]
 CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice", "RollOutModel", "InviteToFleet"}
@@ -30,13 +30,17 @@ def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
     folders = {path.parent.name for path in (PROJECT / "lambdas").glob("*/handler.py")}
     optional = ("keep_masks", "expire_updates")  # see test_mask_keeper.py and test_construct.py
     of_sites = ("site_wake", "site_courier", "site_train")  # see test_site.py
-    assert folders == {*optional, *of_sites, *(folder_of(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *OF_EDGE])}
+    assert folders == {
+        *optional,
+        *of_sites,
+        *(to_folder_name(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *OF_EDGE]),
+    }
 
 
 @pytest.mark.parametrize("route", ROUTES)
 def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None:
     properties = aws.resources(EDGE, "AWS::Lambda::Function")[f"{route}Function"]["Properties"]
-    reads_pictures, result = ROUTES[route]
+    reads_images, result = ROUTES[route]
     # The function answers before API Gateway gives up, and after its own requests have timed out.
     if route in ("AddUpdate", "AddSiteAnswer"):  # except to join a large update, whose sender asks again
         assert properties["Timeout"] == limits.LAMBDA_TIMEOUT_SECONDS
@@ -44,7 +48,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
         assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
     plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
     plain = [*WITH_ACCOUNTING, "${LayersRuntime}"] if route == "PlanRun" else plain
-    assert sorted(map(text, properties["Layers"])) == (WITH_PICTURES if reads_pictures else plain)
+    assert sorted(map(text, properties["Layers"])) == (WITH_IMAGES if reads_images else plain)
     assert properties["Handler"] == "handler.handler"
     assert properties["TracingConfig"] == {"Mode": "Active"}
     assert text(properties["LoggingConfig"]["LogGroup"]) == f"${{{route}FunctionLogs}}"
@@ -52,7 +56,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
     names = {
         "LOG_LEVEL": "INFO",
         "POWERTOOLS_METRICS_NAMESPACE": EDGE,
-        "POWERTOOLS_SERVICE_NAME": folder_of(route),
+        "POWERTOOLS_SERVICE_NAME": to_folder_name(route),
     }
     names |= {"CHANGES_TABLE": "${LedgerTable}"} if route in RECORDING else {}
     assert {name: text(value) for name, value in properties["Environment"]["Variables"].items()} == {**result, **names}
@@ -79,9 +83,9 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
         "LEDGER_TABLE": "${LedgerTable}",
         "LOG_LEVEL": "INFO",
         "POWERTOOLS_METRICS_NAMESPACE": FEDERATED,
-        "POWERTOOLS_SERVICE_NAME": folder_of(state),
+        "POWERTOOLS_SERVICE_NAME": to_folder_name(state),
         **({"CLIENT_ROLE_ARN": CLIENT_ROLES[state]} if state in CLIENT_ROLES else {}),
-        **({"NOISE_ROLE_ARN": "${NoiseRole.Arn}"} if state in READS_SEEDS else {}),
+        **({"NOISE_ROLE_ARN": "${NoiseRole.Arn}"} if state in STATES_READING_SEEDS else {}),
         **({"CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"} if state in ("StartRun", "SealRound") else {}),
     }
 
@@ -95,7 +99,7 @@ def test_a_function_is_set_as_its_state_of_a_central_training_needs(aws: Assembl
     variables = properties["Environment"]["Variables"]
     assert (variables["POWERTOOLS_METRICS_NAMESPACE"], variables["POWERTOOLS_SERVICE_NAME"]) == (
         CENTRAL,
-        folder_of(state),
+        to_folder_name(state),
     )
     common = {*STATE_TABLE, "RUNS_BUCKET", "MODELS_BUCKET", "LOG_LEVEL"}
     assert {name for name in variables if not name.startswith("POWERTOOLS_")} == common | result
@@ -129,7 +133,7 @@ def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:
     ("state", "folder"), [("TrainClient", "train_client"), ("FailRun", "fail_run"), ("Publish", "publish")]
 )
 def test_a_states_folder_is_its_name(state: str, folder: str) -> None:
-    assert folder_of(state) == folder
+    assert to_folder_name(state) == folder
 
 
 def test_a_missing_handler_is_one_sentence(aws: Assembly, tmp_path: Path) -> None:

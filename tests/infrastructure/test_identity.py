@@ -10,7 +10,7 @@ from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, SCOPES
 from edgetrain.errors import UsageError
-from stacks.identity import IdentityStack, checked_domain, chosen_domain_prefix, requires_second_factor
+from stacks.identity import IdentityStack, read_domain_prefix, requires_second_factor, validate_domain_prefix
 from tests.helpers.templates.reading import EDGE, IDENTITY, Assembly, text
 
 
@@ -101,7 +101,7 @@ def prefix_of(folder: Path, prefix: str) -> Any:
     from stacks.application import make_app
 
     app = make_app(outdir=str(folder), context={"sign_in_domain": prefix})
-    IdentityStack(app, IDENTITY, domain_prefix=chosen_domain_prefix(app.node))
+    IdentityStack(app, IDENTITY, domain_prefix=read_domain_prefix(app.node))
     app.synth()
     return one(Assembly(folder), IDENTITY, "AWS::Cognito::UserPoolDomain")["Properties"]["Domain"]
 
@@ -125,9 +125,9 @@ def test_an_address_of_ones_own(tmp_path: Path) -> None:
 )
 def test_an_address_that_cognito_would_refuse(prefix: str) -> None:
     with pytest.raises(UsageError, match="sign_in_domain"):
-        checked_domain(prefix)
+        validate_domain_prefix(prefix)
 
 
 @pytest.mark.parametrize("prefix", ["a", "a1", "edgetrain-123456789012-0a1b2c3d", "a" * 63])
 def test_an_address_that_can_be(prefix: str) -> None:
-    assert checked_domain(prefix) == prefix
+    assert validate_domain_prefix(prefix) == prefix

@@ -11,7 +11,7 @@ from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import endpoints_of
 from edgetrain.tasks.builtin.objects import detector_spec
-from stacks.packaging.serving import FirstModel, ServingArtifacts, image_context
+from stacks.packaging.serving import FirstModel, ServingArtifacts, build_image_context
 from tests.helpers.templates.reading import INFERENCE, Assembly, listed, short, statements, text
 
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
@@ -24,7 +24,7 @@ def synthesise(folder: Path, **context: str) -> Assembly:
     from stacks import nag
     from stacks.application import make_app
     from stacks.inference import InferenceStack
-    from stacks.serving import serving_of
+    from stacks.serving import read_serving_settings
     from stacks.storage import StorageStack
 
     app = make_app(outdir=str(folder / "out"), context=context)
@@ -37,7 +37,7 @@ def synthesise(folder: Path, **context: str) -> Assembly:
         training_image=folder / "image",
         first_models={"objects": FirstModel(folder / "model.tar.gz", detector_spec(("cat",)))},
     )
-    InferenceStack(app, INFERENCE, storage=storage, serving=serving_of(app), artifacts=artifacts)
+    InferenceStack(app, INFERENCE, storage=storage, serving=read_serving_settings(app), artifacts=artifacts)
     nag.check(app)
     app.synth()
     return Assembly(folder / "out")
@@ -192,7 +192,7 @@ def checkout(folder: Path) -> Path:
 
 def test_the_context_has_exactly_the_images_files(tmp_path: Path) -> None:
     project = checkout(tmp_path / "project")
-    context = image_context(tmp_path / "cache", project)
+    context = build_image_context(tmp_path / "cache", project)
     held = {path.relative_to(context).as_posix() for path in context.rglob("*") if path.is_file()}
     assert {"training_jobs/Dockerfile", "requirements/serve.lock", "edgetrain/contracts/module.py"} <= held
     assert not [
@@ -202,7 +202,7 @@ def test_the_context_has_exactly_the_images_files(tmp_path: Path) -> None:
 
 def test_the_images_tag_depends_only_on_its_content(tmp_path: Path) -> None:
     project = checkout(tmp_path / "project")
-    before = image_context(tmp_path / "cache", project)
+    before = build_image_context(tmp_path / "cache", project)
     for name in (
         "tests/test.py",
         "docs/page.md",
@@ -211,10 +211,10 @@ def test_the_images_tag_depends_only_on_its_content(tmp_path: Path) -> None:
         "training_jobs/fitting.py",
     ):
         (project / name).write_text("changed")
-    assert image_context(tmp_path / "cache", project) == before
+    assert build_image_context(tmp_path / "cache", project) == before
     for name in ("edgetrain/errors.py", "training_jobs/Dockerfile", "requirements/serve.lock"):
         (project / name).write_text("changed")
-        after = image_context(tmp_path / "cache", project)
+        after = build_image_context(tmp_path / "cache", project)
         assert after != before, name
         before = after
 
@@ -318,10 +318,10 @@ def test_metrics_go_into_one_namespace(aws: Assembly) -> None:
 )
 def test_a_wrong_word_is_one_sentence(context: dict[str, str], sentence: str) -> None:
     from stacks.application import make_app
-    from stacks.serving import serving_of
+    from stacks.serving import read_serving_settings
 
     with pytest.raises(UsageError) as raised:
-        serving_of(make_app(context=context))
+        read_serving_settings(make_app(context=context))
     assert sentence in str(raised.value)
 
 
@@ -344,6 +344,6 @@ def test_a_wrong_word_is_one_sentence(context: dict[str, str], sentence: str) ->
 )
 def test_what_it_may_say(context: dict[str, Any], field: str, value: Any) -> None:
     from stacks.application import make_app
-    from stacks.serving import serving_of
+    from stacks.serving import read_serving_settings
 
-    assert attrgetter(field)(serving_of(make_app(context=context))) == value
+    assert attrgetter(field)(read_serving_settings(make_app(context=context))) == value

@@ -16,7 +16,7 @@ from tests.helpers.templates.assemblies import stand_ins
 def test_a_sites_functions_share_their_layers(tmp_path: Path) -> None:
     layers = Layers(Stack(App()), "Layers", target=aws_target("arm64"), archives=stand_ins(tmp_path, ""), extra="site")
     assert [layer.node.id for layer in layers.with_extra] == ["Dependencies", "Runtime", "Signatures", "Site", "Code"]
-    assert [layer.node.id for layer in layers.with_another("signatures")] == ["Dependencies", "Signatures", "Code"]
+    assert [layer.node.id for layer in layers.select_layers("signatures")] == ["Dependencies", "Signatures", "Code"]
     assert len(layers.node.children) == 5
 
 

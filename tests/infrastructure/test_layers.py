@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.cdk.layers import EXTRAS, NEEDED_WITH
+from edgetrain.cdk.layers import EXTRA_DEPENDENCIES, EXTRA_DESCRIPTIONS
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.packaging.layers import CODE_PACKAGES, LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
@@ -22,7 +22,7 @@ from stacks.project import PROJECT
 OF_THE_RUNTIME = ("boto3", "botocore", "s3transfer", "dateutil", "urllib3")
 #: No function has both of these layers.
 WITH_PILLOW = ("pictures", "site")
-OF_A_SITE = ("dependencies", *NEEDED_WITH["site"], "site", "code")
+OF_A_SITE = ("dependencies", *EXTRA_DEPENDENCIES["site"], "site", "code")
 #: Functions that load a predictor, or describe a version's columns.
 WITH_COLUMNS = ("promote_result", "register_model")
 HANDLERS = sorted(path.parent.name for path in (PROJECT / "lambdas").glob("*/handler.py"))
@@ -41,7 +41,7 @@ for line in sys.stdin:
     try:
         import handler
         assert callable(handler.handler)
-        if "edgetrain.runtime.program" in sys.modules:
+        if "edgetrain.runtime.training_program" in sys.modules:
             from ai_edge_litert.interpreter import Interpreter  # which the first program loads
         files = {name: getattr(module, "__file__", None) for name, module in sys.modules.items()}
         answer = {name: file for name, file in files.items() if file}
@@ -179,7 +179,7 @@ def test_no_file_is_in_two_layers_of_a_function(archives: LayerArchives, pillow:
 
 
 def test_the_layers_fit_with_room_to_spare(archives: LayerArchives) -> None:
-    extra = {name: unpacked_bytes(getattr(archives, name)) for name in EXTRAS}
+    extra = {name: unpacked_bytes(getattr(archives, name)) for name in EXTRA_DESCRIPTIONS}
     accounting = extra.pop("accounting")  # SciPy: these functions have at most the runtime with it
     del extra["site"]
     assert sum(unpacked_bytes(getattr(archives, name)) for name in OF_A_SITE) < limits.LAMBDA_UNPACKED_BYTES * 2 // 3
@@ -278,7 +278,7 @@ def test_a_handler_needs_only_its_layers_and_boto3(opt: Path, importer: subproce
     assert heavy & set(files) == heavy & of_layers, "what a function does not need is not imported when it starts"
 
 
-def test_the_pictures_layer_supports_the_accepted_formats(opt: Path) -> None:
+def test_the_images_layer_supports_the_accepted_formats(opt: Path) -> None:
     """Some libraries are missing in the smaller layer. No supported file needs them."""
     done = subprocess.run(
         [sys.executable, "-I", "-S", "-c", PICTURES, str(opt / "python")], capture_output=True, text=True, check=False

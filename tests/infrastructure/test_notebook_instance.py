@@ -9,7 +9,7 @@ import pytest
 
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from stacks.packaging.notebooks import notebook_project
+from stacks.packaging.notebooks import build_notebook_project
 from stacks.project import PROJECT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import Assembly, grants, text
@@ -17,7 +17,7 @@ from tests.helpers.templates.reading import Assembly, grants, text
 CENTRAL = "EdgetrainCentral"
 NOTEBOOK = "AWS::SageMaker::NotebookInstance"
 #: SageMaker's limit for a lifecycle script, in base64.
-MOST_CHARACTERS = 16_384
+MAX_CHARACTERS = 16_384
 
 
 @pytest.fixture(scope="module")
@@ -58,14 +58,14 @@ def test_the_script_that_it_starts_with_is_one(with_notebook: Assembly) -> None:
     script, values = hook["Content"]["Fn::Base64"]["Fn::Sub"]
     known = {*values, "AWS::Region"}
     assert set(re.findall(r"\$\{([^}]+)\}", script)) == known, "anything else CloudFormation would take for a reference"
-    assert len(script.encode()) * 4 / 3 < MOST_CHARACTERS - 500
+    assert len(script.encode()) * 4 / 3 < MAX_CHARACTERS - 500
     subprocess.run(["bash", "-n"], input=script, text=True, check=True)
     assert json.dumps(values["Project"]).count("s3://") == 1
 
 
 def test_it_installs_everything_that_make_needs(tmp_path: Path) -> None:
     """`make` can plan the installation without a missing file, and all imports of the notebooks exist."""
-    folder = notebook_project(tmp_path)
+    folder = build_notebook_project(tmp_path)
     names = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
     assert {"notebooks/centralised.ipynb", "notebooks/federated.ipynb", "notebooks/stop_when_idle.py"} <= names
     assert not [name for name in names if name.startswith(("tests/", "web/", "build/"))]

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
-from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.least_privilege_function import to_folder_name
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from edgetrain.support.telemetry import COLD_START, KINDS
@@ -198,7 +198,7 @@ def test_the_dashboard_shows_every_function_and_every_alarm(aws: Assembly) -> No
     drawn = json.dumps(body)
     for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *ROUTES]:
         assert f"${{{name}Function}}" in drawn
-        assert f'"{name}{COLD_START}", "service", "{folder_of(name)}"' in drawn
+        assert f'"{name}{COLD_START}", "service", "{to_folder_name(name)}"' in drawn
     assert f'"{EDGE}"' in drawn
 
 

@@ -9,7 +9,7 @@ import pytest
 from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from stacks.application import make_app, prefix_of_stacks
+from stacks.application import make_app, read_stack_prefix
 from stacks.checks import check_assembly
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import STACKS, Assembly
@@ -45,9 +45,9 @@ def test_the_context_is_stronger_than_the_environment(
     context: str | None, variable: str, expected: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(PREFIX_VARIABLE, variable)
-    assert prefix_of_stacks(make_app(context={} if context is None else {"prefix": context})) == expected
+    assert read_stack_prefix(make_app(context={} if context is None else {"prefix": context})) == expected
 
 
 def test_a_prefix_that_no_stack_may_have(monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(UsageError, match=r"^prefix is 'a/b': expected a letter"):
-        prefix_of_stacks(make_app(context={"prefix": "a/b"}))
+        read_stack_prefix(make_app(context={"prefix": "a/b"}))

@@ -15,7 +15,7 @@ from edgetrain.deployment.targets import Target, aws_target, host_target
 from edgetrain.errors import SiteInvalid
 from stacks import nag
 from stacks.checks import check_assembly
-from stacks.site import ACCOUNT_VARIABLE, site_policy
+from stacks.site import ACCOUNT_VARIABLE, read_site_policy
 from tests.helpers.templates.assemblies import SITE_POLICY, stand_in_site, stand_ins
 from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, SITES, Assembly, grants, listed, statements, text
 
@@ -366,7 +366,7 @@ def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def chosen(target: Target = AWS, **context: str) -> str | None:
     """Return the name of the site that the application would be."""
-    policy = site_policy(App(context=context).node, target)
+    policy = read_site_policy(App(context=context).node, target)
     return None if policy is None else policy.name
 
 

@@ -47,7 +47,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import ModelNotFound
 from edgetrain.federated.protocol.features import CODE, METRICS
-from edgetrain.federated.sums.tallies import encoded
+from edgetrain.federated.sums.tallies import pack_tally
 from edgetrain.rounds.aggregate_tile import aggregate_tile
 from edgetrain.rounds.close_round import close_round
 from edgetrain.rounds.evaluate_model import evaluate_model
@@ -55,8 +55,8 @@ from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.invite_devices import invite_devices
 from edgetrain.rounds.promote_result import promote_result
 from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.run_quality import record_quality
-from edgetrain.rounds.run_thresholds import base_thresholds
+from edgetrain.rounds.run_quality import record_detector_quality
+from edgetrain.rounds.run_thresholds import read_base_thresholds
 from edgetrain.rounds.seal_round import seal_round
 from edgetrain.rounds.shared import RoundStores, read_program
 from edgetrain.rounds.write_report import write_report
@@ -192,7 +192,7 @@ class Calls:
 
 
 class Programs(ToyPrograms):
-    """`Programs` like that of the handlers: reads the program's files, and then trains the toy task."""
+    """`ProgramCache` like that of the handlers: reads the program's files, and then trains the toy task."""
 
     def get(self, stores: RoundStores, task: str, program_id: str) -> Any:
         read_program(stores, task, program_id)
@@ -224,7 +224,7 @@ class WatchedSessions:
     s3: Any
     dynamodb: Any
 
-    def stores_of(self, run_id: str, client: str) -> RoundStores:
+    def open_stores(self, run_id: str, client: str) -> RoundStores:
         return stores(*(InName(service, (run_id, client)) for service in (self.s3, self.dynamodb)))
 
 
@@ -347,8 +347,8 @@ def measure_as_detector(watched: Watched) -> None:
     kept.models.put(keys.model_file("toy", 1, keys.DETECTOR_FILE), b"{}")
     with watched.calls.of("EvaluateModel"):
         program = detections()[0]
-        record_quality(kept, watched.sessions, program, program.spec, run, 2)
-        base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))
+        record_detector_quality(kept, watched.sessions, program, program.spec, run, 2)
+        read_base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))
 
 
 def begin_with_a_version(watched: Watched) -> None:
@@ -435,7 +435,7 @@ def contribute(watched: Watched) -> None:
     """Send the update or the tally of one device. The requests of the API's functions are not recorded here."""
     ticket = watched.contributors.ticket("d-1", "toy", METRICS, CODE + GIVEN["strategy"]["code"])
     assert ticket is not None
-    tally = encoded(np.zeros(tally_size(CENTRED), np.int64))
+    tally = pack_tally(np.zeros(tally_size(CENTRED), np.int64))
     if ticket.is_evaluation:
         watched.contributors.evaluate(ticket, tally)
     else:  # it announces a tally and sends none, so that one is missing
@@ -494,7 +494,7 @@ def answer_as_the_site(watched: Watched, run: str) -> None:
     ticket = get_site_work(rounds, sites, Request(query=f"run={run}", caller=caller)).body
     assert isinstance(ticket, SiteTicket)
     assert ticket.training is not None
-    result = SiteResult(tally=encoded(np.zeros(tally_size(CENTRED), np.int64)))
+    result = SiteResult(tally=pack_tally(np.zeros(tally_size(CENTRED), np.int64)))
     answer = SiteAnswer(run_id=run, ticket=ticket.ticket, result=result)
     if ticket.terms.work == "train":
         rounds.runs.put_once(keys.update_parts(run, ticket.terms.round, SITE) + "0", b"an abandoned part")

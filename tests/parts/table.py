@@ -23,7 +23,7 @@ MODELS = (
     "tests/helpers/models/",
 )
 DEPLOYED = (*_packages("cdk lambda_entry"), "stacks/", "lambdas/", "app.py", "tests/helpers/cloud/")
-ROUNDS = (*_packages("rounds central stores"), "training_jobs/")
+ROUNDS = (*_packages("rounds central_steps stores"), "training_jobs/")
 #: A change to one of these may affect any test.
 EVERYTHING = ("requirements/", "pyproject.toml", "tests/conftest.py", "tests/parts/")
 LOGIC_SHARDS = 2

@@ -71,10 +71,10 @@ def finished(player: Player) -> str:
 
 
 def test_service_and_device_detect_the_same_cat(tab: Tab, tmp_path: Path) -> None:
-    (picture := tmp_path / "cat.jpg").write_bytes(photograph("chelsea"))
+    (image := tmp_path / "cat.jpg").write_bytes(photograph("chelsea"))
     tab.click("#to-see")
     tab.wait("#workbench")
-    tab.type("#file", str(picture))
+    tab.type("#file", str(image))
     tab.wait("#status", "Found:")
     assert tab.text("#found .what") == "cat"
     tab.click("#on-device")

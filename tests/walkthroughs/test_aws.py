@@ -129,15 +129,15 @@ def start_rounds(account: Connection, link: str, run_input: str) -> None:
 
 def detect(url: str, password: str, folder: Path) -> None:
     """Sign in, detect a cat, and look at the runs."""
-    picture = folder / "cat.jpg"
-    picture.write_bytes(photograph("chelsea"))
+    image = folder / "cat.jpg"
+    image.write_bytes(photograph("chelsea"))
     with browser(find_browser()) as running:
         page = SeePage(running.new_page(), url)
         page.page.set_default_timeout(PATIENCE_SECONDS * 100)
         page.page.goto(url)
         page.sign_in("ada", password)
         open_tab(page.page, "Detection")
-        page.choose(picture)
+        page.choose(image)
         assert page.wait_until_found() == "Found: cat."
         page.screenshot(folder / "detection.png")
         open_tab(page.page, "Runs")

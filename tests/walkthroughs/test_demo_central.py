@@ -17,7 +17,7 @@ PATIENCE_SECONDS = 1_500
 
 
 @pytest.mark.timeout(PATIENCE_SECONDS + 60)
-def test_a_device_sees_more_after_its_pictures_were_corrected(tmp_path):
+def test_a_device_sees_more_after_its_images_were_corrected(tmp_path):
     command = [sys.executable, "-m", "edgetrain.cli", "demo", "central", "--out", str(tmp_path), *SMALL, "--json"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert done.returncode == 0, done.stderr

@@ -38,8 +38,8 @@ def test_seeing(tmp_path, program):
     assert "Service and device agree on 1 thing" in result
     for name in (*PAGES, *(f"{name}-boxes" for name in PHOTOGRAPHS)):
         (path,) = out.glob(f"{name}.*")
-        with Image.open(path) as picture:
-            assert min(picture.size) >= 300
+        with Image.open(path) as image:
+            assert min(image.size) >= 300
     assert {path.suffix for path in out.iterdir()} == {".jpg", ".png"}
 
 

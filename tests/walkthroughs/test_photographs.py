@@ -63,11 +63,11 @@ def test_a_reader_trains_a_detector_both_ways_and_uses_it(reader: Reader) -> Non
 @pytest.mark.timeout(6 * PATIENCE_SECONDS)
 def test_the_page_as_it_is_finds_blood_cells(reader: Reader) -> None:
     datasets = os.environ.get("EDGETRAIN_DATASETS")
-    picture = None if datasets is None else next(Path(datasets).glob("[bB][cC][cC][dD]*/**/BloodImage_00007.jpg"), None)
-    if picture is None:
+    image = None if datasets is None else next(Path(datasets).glob("[bB][cC][cC][dD]*/**/BloodImage_00007.jpg"), None)
+    if image is None:
         pytest.skip("EDGETRAIN_DATASETS does not name a folder with BCCD")
     reader.environment["EDGETRAIN_DATASETS"] = str(datasets)
-    scores, labels, _ = followed(replace(reader, patience=4 * PATIENCE_SECONDS), picture, {})
+    scores, labels, _ = followed(replace(reader, patience=4 * PATIENCE_SECONDS), image, {})
     assert min(scores) > 0.8
     assert labels.count("WBC") == 1
     assert labels.count("RBC") >= 10

@@ -37,10 +37,10 @@ def test_a_reader_brings_a_corrected_version_to_a_device(reader: Reader) -> None
         lines = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
         return {line["picture"]: line["version"] for line in lines}
 
-    pictures = [f"{number:03d}.jpg" for number in range(4)]
-    assert seen("all") == dict.fromkeys(pictures, 1)
-    assert output_of("edgetrain feedback list").count("device:") == len(pictures)
+    images = [f"{number:03d}.jpg" for number in range(4)]
+    assert seen("all") == dict.fromkeys(images, 1)
+    assert output_of("edgetrain feedback list").count("device:") == len(images)
     assert "detection version 2 is " in output_of("edgetrain feedback retrain"), (
         "there was something accepted to learn from"
     )
-    assert seen("none") == dict.fromkeys(pictures, 2)
+    assert seen("none") == dict.fromkeys(images, 2)

@@ -37,7 +37,7 @@ def main(arguments: list[str]) -> int:
     """Serve models. Return exit code 0 after SIGTERM, 2 for a wrong setting, or 1 if there is no model to serve."""
     logging.basicConfig(level=logging.WARNING, stream=sys.stdout, format="%(levelname)s %(name)s: %(message)s")
     try:
-        _run(read_settings(arguments))
+        _serve(read_settings(arguments))
     except UsageError as error:
         log("refused", level="ERROR", error=str(error))
         return 2
@@ -49,9 +49,9 @@ def main(arguments: list[str]) -> int:
     return 0
 
 
-def _run(settings: Settings) -> None:
+def _serve(settings: Settings) -> None:
     began, task = time.monotonic(), settings.task
-    registry = Registry(_store(settings.models_bucket), task, settings.model_dir)
+    registry = Registry(_open_store(settings.models_bucket), task, settings.model_dir)
     # The shared endpoint spends its memory on more tasks, instead of on more interpreters for each.
     load = partial(load_pool, registry, 1 if task is None else settings.workers)
     models = Models(registry, load, most_bytes=settings.loaded_mb * limits.MIB, log=log)
@@ -66,7 +66,7 @@ def _run(settings: Settings) -> None:
     serve_until_stopped(application, host=settings.host, port=settings.port, on_ready=log_ready)
 
 
-def _store(bucket: str | None) -> ObjectStore | None:
+def _open_store(bucket: str | None) -> ObjectStore | None:
     if bucket is None:
         return None
     import boto3

@@ -15,22 +15,22 @@ from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import InputInvalid, PictureInvalid, SelfTestFailed
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_body
-from edgetrain.prediction.refusals import OTHER_TYPE, PICTURE_CODES, TOO_LARGE
+from edgetrain.prediction.refusals import IMAGE_CODES, TOO_LARGE, WRONG_INPUT_TYPE
 from training_jobs.serve.models import Log, Models, NotLoaded
 from training_jobs.serve.pool import Busy
 from training_jobs.serve.reading import (
-    ATTRIBUTES,
-    IN_CONTENT_TYPE,
+    ATTRIBUTES_HEADER,
+    ATTRIBUTES_IN_CONTENT_TYPE,
     JSON,
     Refused,
-    Wishes,
+    RequestOptions,
+    parse_options,
     read_bytes,
-    read_pictures,
-    read_wishes,
+    read_images,
 )
 
 #: The statuses of an input's errors; 400 for all others.
-STATUSES: Final = {TOO_LARGE: 413, OTHER_TYPE: 415, **dict.fromkeys(PICTURE_CODES, 413)}
+STATUSES: Final = {TOO_LARGE: 413, WRONG_INPUT_TYPE: 415, **dict.fromkeys(IMAGE_CODES, 413)}
 METHODS: Final = {"/ping": "GET", "/invocations": "POST"}
 RETRY_AFTER_SECONDS: Final = 1
 
@@ -59,62 +59,66 @@ class ServingApplication:
     def _answer(self, request: Request) -> Response:
         method = METHODS.get(request.path)
         if method is None:
-            return _error(404, "not_found", f"there is no {request.path}: expected {' or '.join(METHODS)}")
+            return _make_error_response(
+                404, "not_found", f"there is no {request.path}: expected {' or '.join(METHODS)}"
+            )
         if request.method != method:
-            answer = _error(405, "method_not_allowed", f"{request.path} takes {method}")
+            answer = _make_error_response(405, "method_not_allowed", f"{request.path} takes {method}")
             answer.headers["Allow"] = method
             return answer
         if request.path == "/ping":
             return Response(status=200)
         began = time.monotonic()
         served: dict[str, Any] = {} if self._task is None else {"task": self._task}
-        in_content_type = IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
+        in_content_type = ATTRIBUTES_IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
         if in_content_type:
             request.environ["CONTENT_TYPE"] = in_content_type.string[: in_content_type.start()]
-            request.environ.setdefault(f"HTTP_{ATTRIBUTES.upper().replace('-', '_')}", in_content_type[1])
-        answer = self._invoked(request, served)
-        answer.headers[ATTRIBUTES] = ";".join(f"{name}={value}" for name, value in served.items())
+            request.environ.setdefault(f"HTTP_{ATTRIBUTES_HEADER.upper().replace('-', '_')}", in_content_type[1])
+        answer = self._invoke(request, served)
+        answer.headers[ATTRIBUTES_HEADER] = ";".join(f"{name}={value}" for name, value in served.items())
         if in_content_type:
-            answer.content_type = f'{JSON}; attributes="{answer.headers[ATTRIBUTES]}"'
+            answer.content_type = f'{JSON}; attributes="{answer.headers[ATTRIBUTES_HEADER]}"'
         milliseconds = round((time.monotonic() - began) * 1000, 1)
         self._log("invocation", **served, status=answer.status_code, ms=milliseconds, bytes=request.content_length)
         return answer
 
-    def _invoked(self, request: Request, served: dict[str, Any]) -> Response:
+    def _invoke(self, request: Request, served: dict[str, Any]) -> Response:
         """Answer `POST /invocations`, and convert every error into its HTTP response."""
         try:
-            answer = self._admitted(request, served)
+            answer = self._admit(request, served)
         except Refused as refused:
-            answer = _error(refused.status, refused.code, str(refused))
+            answer = _make_error_response(refused.status, refused.code, str(refused))
         except (PictureInvalid, InputInvalid) as error:
-            answer = _error(STATUSES.get(error.code, 400), error.code, str(error))
+            answer = _make_error_response(STATUSES.get(error.code, 400), error.code, str(error))
         except SelfTestFailed as error:
-            answer = _error(422, "self_test_failed", str(error))
+            answer = _make_error_response(422, "self_test_failed", str(error))
         except Busy as error:
-            answer = _error(503, "busy", f"{error}: try again")
+            answer = _make_error_response(503, "busy", f"{error}: try again")
             answer.headers["Retry-After"] = str(RETRY_AFTER_SECONDS)
         except NotLoaded:
-            answer = _error(500, "not_loaded", "the model cannot be loaded; see the container's log for the reason")
+            answer = _make_error_response(
+                500, "not_loaded", "the model cannot be loaded; see the container's log for the reason"
+            )
         except Exception as error:  # the next request may succeed, so the container continues
             places = [f"{frame.filename}:{frame.lineno}" for frame in traceback.extract_tb(error.__traceback__)]
             self._log("failure", level="ERROR", **served, error=type(error).__name__, traceback=places)
-            answer = _error(500, "internal", "the model failed; see the container's log")
+            answer = _make_error_response(500, "internal", "the model failed; see the container's log")
         if answer.status_code == 413:
             answer.headers["Connection"] = "close"  # the rest of the body is not read
         return answer
 
-    def _admitted(self, request: Request, served: dict[str, Any]) -> Response:
+    def _admit(self, request: Request, served: dict[str, Any]) -> Response:
         """Answer a request if it accepts JSON and a slot is free; otherwise raise `Refused` or `Busy`."""
         if request.accept_mimetypes and request.accept_mimetypes.best_match([JSON]) is None:
             raise Refused(406, "not_acceptable", f"accept {request.headers['Accept']}: {JSON} is what there is")
         if not self._slots.acquire(blocking=False):
             raise Busy("too many requests are under way")
         try:
-            return self._served(request, read_wishes(request.headers.get(ATTRIBUTES, "")), served)
+            return self._serve(request, parse_options(request.headers.get(ATTRIBUTES_HEADER, "")), served)
         finally:
             self._slots.release()
 
-    def _served(self, request: Request, options: Wishes, served: dict[str, Any]) -> Response:
+    def _serve(self, request: Request, options: RequestOptions, served: dict[str, Any]) -> Response:
         """Answer a request, and add its task and version to `served` as soon as they are known."""
         deadline, task = time.monotonic() + self._seconds, options.task or self._task
         if task is None:
@@ -122,7 +126,7 @@ class ServingApplication:
         served["task"] = task
         if options.test is not None:
             self._models.test(task, options.test, self._seconds)
-            return _json(200, {})
+            return _make_json_response(200, {})
         read_whole_body = partial(read_bytes, request, limits.PREDICTION_BYTES, TOO_LARGE)
         # A body that is too large is refused before a model is loaded for it.
         body = read_whole_body() if options.task and not options.as_detections else None
@@ -133,26 +137,26 @@ class ServingApplication:
         if options.as_detections and not pool.is_detector:
             raise Refused(409, "not_a_detector", f"task {task} is not a detector")
         if body is None and pool.is_detector:
-            pictures, is_batch = read_pictures(request)
-            found = pool.run([partial(_detected, picture, options) for picture in pictures], deadline)
-            return _json(200, {"predictions": found} if is_batch else found[0])
-        call = partial(_predicted, read_whole_body() if body is None else body, request.content_type or "", options)
+            images, is_batch = read_images(request)
+            found = pool.run([partial(_detect_objects, image, options) for image in images], deadline)
+            return _make_json_response(200, {"predictions": found} if is_batch else found[0])
+        call = partial(_predict, read_whole_body() if body is None else body, request.content_type or "", options)
         return pool.run([call], deadline)[0]
 
 
-def _detected(picture: bytes, options: Wishes, predictor: Predictor) -> dict[str, Any]:
+def _detect_objects(image: bytes, options: RequestOptions, predictor: Predictor) -> dict[str, Any]:
     """Detect the objects in one image file, and return them in SageMaker's format for object detection."""
     assert predictor.detector is not None, "the pool is a detector's"  # noqa: S101
-    rgb = read_picture(picture).rgb
+    rgb = read_picture(image).rgb
     found = predictor.detector.detect(rgb, min_score=options.min_score, max_detections=options.max_detections)
     return {"prediction": [detection.row() for detection in found]}
 
 
-def _predicted(body: bytes, media_type: str, options: Wishes, predictor: Predictor) -> Response:
+def _predict(body: bytes, media_type: str, options: RequestOptions, predictor: Predictor) -> Response:
     """Parse a request's body, run the model, and return the response. Refuse a response that would be too large."""
     inputs = read_body(predictor, body, media_type, options.reading, options.separator)
     answers = predictor.predict(inputs, min_score=options.min_score, max_detections=options.max_detections)
-    reply = _json(200, answers.reply())
+    reply = _make_json_response(200, answers.reply())
     if len(reply.data) > limits.PREDICTION_BYTES:
         raise Refused(
             413,
@@ -162,9 +166,9 @@ def _predicted(body: bytes, media_type: str, options: Wishes, predictor: Predict
     return reply
 
 
-def _error(status: int, code: str, message: str) -> Response:
-    return _json(status, {"error": {"code": code, "message": message}})
+def _make_error_response(status: int, code: str, message: str) -> Response:
+    return _make_json_response(status, {"error": {"code": code, "message": message}})
 
 
-def _json(status: int, document: dict[str, Any]) -> Response:
+def _make_json_response(status: int, document: dict[str, Any]) -> Response:
     return Response(json.dumps(document), status=status, mimetype=JSON)

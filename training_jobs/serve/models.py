@@ -20,13 +20,13 @@ from training_jobs.serve.versions import Registry, Version
 Log = Callable[..., None]
 
 #: Errors that the version itself causes, so that an immediate retry would fail too.
-UNFIT: Final = (SelfTestFailed, DataInvalid, ModelNotFound, ObjectNotFound)
+VERSION_ERRORS: Final = (SelfTestFailed, DataInvalid, ModelNotFound, ObjectNotFound)
 #: For how long a request waits for a new version before the old one answers it.
-PATIENCE_SECONDS: Final = 2.0
+NEW_VERSION_WAIT_SECONDS: Final = 2.0
 #: The time before a live version that failed to load is tried again.
 RETRY_SECONDS: Final = 30
 #: Versions that are loaded at once. Their memory is not yet counted.
-LOADERS: Final = 2
+MAX_PARALLEL_LOADS: Final = 2
 
 
 class NotLoaded(Exception):
@@ -34,7 +34,7 @@ class NotLoaded(Exception):
 
 
 @dataclass
-class _Task:
+class _TaskState:
     #: Answers requests.
     live: PredictorPool | None = None
     #: Has passed its test, and answers as soon as the pointer names it.
@@ -66,10 +66,10 @@ class Models:
         now: Callable[[], float] = time.time,  # a monotonic clock need not advance while a machine is suspended
     ) -> None:
         self._registry, self._load, self._most_bytes, self._log, self._now = registry, load, most_bytes, log, now
-        self._tasks: OrderedDict[str, _Task] = OrderedDict()
+        self._tasks: OrderedDict[str, _TaskState] = OrderedDict()
         self._lock = threading.Lock()
         self._checkers = ThreadPoolExecutor(limits.SERVING_REQUESTS, thread_name_prefix="pointer")
-        self._loaders = ThreadPoolExecutor(LOADERS, thread_name_prefix="loader")
+        self._loaders = ThreadPoolExecutor(MAX_PARALLEL_LOADS, thread_name_prefix="loader")
 
     def live(self, task: str, seconds: float) -> PredictorPool | None:
         """Return the loaded live version of a task, or None if it has none.
@@ -83,13 +83,13 @@ class Models:
         arrived, began = self._now(), time.monotonic()
         while True:
             with self._lock:
-                state = self._used(task)
+                state = self._mark_used(task)
                 is_fresh = arrived - limits.POINTER_SECONDS < state.checked_at <= self._now()
                 if state.check is None or not (is_fresh or state.is_checking()):
                     state.checked_at, is_fresh = self._now(), True
-                    state.check = self._checkers.submit(self._follow, task, state)
+                    state.check = self._checkers.submit(self._follow_pointer, task, state)
                 check = state.check
-                patience = seconds if state.live is None else min(seconds, PATIENCE_SECONDS)
+                patience = seconds if state.live is None else min(seconds, NEW_VERSION_WAIT_SECONDS)
             wait([check], began + patience - time.monotonic())
             # A check that began long before this request may have missed a promotion.
             if is_fresh or not check.done():
@@ -111,36 +111,36 @@ class Models:
             Busy: it takes longer than `seconds`. The test continues, and a repeated call waits for it.
         """
         try:
-            self._loading(self._registry.published(task, number), is_test=True).result(seconds)
-        except UNFIT as error:
+            self._start_load(self._registry.read_version(task, number), is_test=True).result(seconds)
+        except VERSION_ERRORS as error:
             raise SelfTestFailed(str(error)) from None
         except TimeoutError:
             raise Busy(f"version {number} of task {task} is still being tested") from None
 
-    def loaded(self) -> dict[str, int]:
+    def estimate_memory(self) -> dict[str, int]:
         """Return the estimated bytes of each task that is remembered, the least recently used first."""
         with self._lock:
-            return self._memory()
+            return self._sum_memory()
 
-    def _memory(self) -> dict[str, int]:
+    def _sum_memory(self) -> dict[str, int]:
         return {task: sum(pool.memory for pool in state.pools()) for task, state in self._tasks.items()}
 
-    def _used(self, task: str) -> _Task:
+    def _mark_used(self, task: str) -> _TaskState:
         """Return a task's state, created if necessary, and mark it as the most recently used. The caller holds the lock."""
-        state = self._tasks.setdefault(task, _Task())
+        state = self._tasks.setdefault(task, _TaskState())
         self._tasks.move_to_end(task)
         return state
 
-    def _follow(self, task: str, state: _Task) -> None:
+    def _follow_pointer(self, task: str, state: _TaskState) -> None:
         """Read a task's pointer, load the version that it names, and let that version answer requests."""
         try:
-            version = self._registry.served(task)
+            version = self._registry.find_live_version(task)
         except Exception as error:
             self._log("pointer_failed", level="ERROR", task=task, error=f"{type(error).__name__}: {error}")
             raise
         if state.failed and state.failed[0] == version and 0 <= self._now() - state.failed[1] < RETRY_SECONDS:
             raise NotLoaded(state.failed[2])
-        pool = None if version is None else self._loading(version, is_test=False).result()
+        pool = None if version is None else self._start_load(version, is_test=False).result()
         with self._lock:
             state.live = pool
             if state.tested is pool:
@@ -148,20 +148,20 @@ class Models:
             state.failed = None
             self._evict(keep=task)
 
-    def _loading(self, version: Version, *, is_test: bool) -> Future[PredictorPool]:
+    def _start_load(self, version: Version, *, is_test: bool) -> Future[PredictorPool]:
         """Return a future for a version's pool, and start loading it unless it is loaded or being loaded."""
         with self._lock:
-            state = self._used(version.task)
+            state = self._mark_used(version.task)
             for pool in state.pools():
                 if pool.version == version:
                     done: Future[PredictorPool] = Future()
                     done.set_result(pool)
                     return done
             if version not in state.loads:
-                state.loads[version] = self._loaders.submit(self._loaded, version, state, is_test=is_test)
+                state.loads[version] = self._loaders.submit(self._load_version, version, state, is_test=is_test)
             return state.loads[version]
 
-    def _loaded(self, version: Version, state: _Task, *, is_test: bool) -> PredictorPool:
+    def _load_version(self, version: Version, state: _TaskState, *, is_test: bool) -> PredictorPool:
         """Load a version, and record a failure in `state`. With `is_test`, keep the pool ready for the version's promotion."""
         began, facts = time.monotonic(), {"task": version.task, "version": version.number}
         try:
@@ -170,7 +170,7 @@ class Models:
             self._log("load_failed", level="ERROR", **facts, error=f"{type(error).__name__}: {error}")
             with self._lock:
                 del state.loads[version]
-                if isinstance(error, UNFIT):
+                if isinstance(error, VERSION_ERRORS):
                     state.failed = (version, self._now(), str(error))
             traceback.clear_frames(error.__traceback__)  # the error is kept, and its frames refer to the model
             raise
@@ -184,7 +184,7 @@ class Models:
 
     def _evict(self, keep: str) -> None:
         """Unload the least recently used tasks until the others fit. Requests in progress keep their version until they end."""
-        memory = self._memory()
+        memory = self._sum_memory()
         total = sum(memory.values())
         for task, state in [*self._tasks.items()]:
             if total > self._most_bytes and task != keep and memory[task] and not (state.loads or state.is_checking()):

@@ -17,8 +17,8 @@ Result = TypeVar("Result")
 
 #: An interpreter holds the mapped file and a packed copy of its weights, in float32 even if the file has fewer bits; a few layers'
 #: results at a time; and its own structures. The factors are upper estimates (benchmarks/serving_memory.py).
-PER_FILE_BYTE: Final = 6
-LARGEST_TENSORS: Final = 4
+MEMORY_PER_FILE_BYTE: Final = 6
+TENSORS_HELD_AT_ONCE: Final = 4
 INTERPRETER_BYTES: Final = limits.MIB
 
 
@@ -26,7 +26,7 @@ class Busy(TransientError):
     """A request waited, or would have to wait, for too long."""
 
 
-def interpreters_for(processors: int, model_bytes: int) -> tuple[int, int]:
+def plan_interpreters(processors: int, model_bytes: int) -> tuple[int, int]:
     """Return the number of interpreters, and the threads of each. A large model gets fewer interpreters, so that they fit into memory."""
     most = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
     threads = math.ceil(processors / most)
@@ -51,7 +51,7 @@ class PredictorPool:
         Raises:
             Busy: they have not ended at `deadline`, a time of `time.monotonic`. Calls in progress are completed, and the others dropped.
         """
-        futures = [self._workers.submit(self._one, call) for call in calls]
+        futures = [self._workers.submit(self._run_call, call) for call in calls]
         try:
             return [future.result(deadline - time.monotonic()) for future in futures]
         except TimeoutError as error:
@@ -60,7 +60,7 @@ class PredictorPool:
             for future in futures:
                 future.cancel()
 
-    def _one(self, call: Callable[[Predictor], Result]) -> Result:
+    def _run_call(self, call: Callable[[Predictor], Result]) -> Result:
         """Run a call with a free predictor, and return the predictor to the queue."""
         predictor = self._free.get()
         try:
@@ -82,7 +82,7 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
             raise SelfTestFailed(
                 f"{folder} has no {keys.DETECTOR_FILE} and no {keys.SPEC_FILE}: expected a published model"
             )
-        count, threads = interpreters_for(processors, sizes.get(keys.MODEL_FILE) or sizes.get(keys.ONNX_FILE, 0))
+        count, threads = plan_interpreters(processors, sizes.get(keys.MODEL_FILE) or sizes.get(keys.ONNX_FILE, 0))
         predictors = [load_tested(folder, golden, threads) for _ in range(count)]
-    each = PER_FILE_BYTE * sum(sizes.values()) + LARGEST_TENSORS * predictors[0].largest_tensor()
+    each = MEMORY_PER_FILE_BYTE * sum(sizes.values()) + TENSORS_HELD_AT_ONCE * predictors[0].largest_tensor()
     return PredictorPool(version, predictors, count * (each + INTERPRETER_BYTES))

@@ -14,18 +14,18 @@ from edgetrain.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 
 PICTURES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"
-ATTRIBUTES: Final = "X-Amzn-SageMaker-Custom-Attributes"
+ATTRIBUTES_HEADER: Final = "X-Amzn-SageMaker-Custom-Attributes"
 #: The attributes may also end the content type.
-IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
+ATTRIBUTES_IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
 #: Attributes that take one of a few words.
-CHOICES: Final = {
+ATTRIBUTE_CHOICES: Final = {
     "format": ["detections"],
     "date_order": ["day-first", "month-first"],
     "decimal_mark": ["point", "comma"],
     "separator": ["semicolon"],
 }
-NAMES: Final = ("task", "test", "min_score", "max_detections", *CHOICES)
-LAST_VERSION: Final = 999_999
+ATTRIBUTE_NAMES: Final = ("task", "test", "min_score", "max_detections", *ATTRIBUTE_CHOICES)
+MAX_VERSION: Final = 999_999
 NUMBER: Final = re.compile(r"\d+(?:\.\d+)?|\.\d+")
 
 
@@ -38,7 +38,7 @@ class Refused(Exception):
 
 
 @dataclass(frozen=True)
-class Wishes:
+class RequestOptions:
     """The options in a request's custom attributes. `min_score` and `max_detections` override a detector's defaults."""
 
     min_score: float | None = None
@@ -53,16 +53,16 @@ class Wishes:
     separator: str | None = None
 
 
-def read_pictures(request: Request) -> tuple[list[bytes], bool]:
+def read_images(request: Request) -> tuple[list[bytes], bool]:
     """Return the images of a request, and whether they came as a batch.
 
     Raises:
         Refused: 413 too large, 415 another media type, 400 anything else.
     """
     if request.mimetype in PICTURES:
-        return [read_bytes(request, limits.PICTURE_BYTES)], False
+        return [read_bytes(request, limits.IMAGE_BYTES)], False
     if request.mimetype == JSON:
-        return _instances(read_bytes(request, limits.SAGEMAKER_REALTIME_PAYLOAD_BYTES)), True
+        return _parse_image_batch(read_bytes(request, limits.SAGEMAKER_REALTIME_PAYLOAD_BYTES)), True
     mimetype = request.mimetype or "none"
     raise Refused(
         415,
@@ -82,7 +82,7 @@ def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
     return body
 
 
-def _instances(body: bytes) -> list[bytes]:
+def _parse_image_batch(body: bytes) -> list[bytes]:
     try:
         document: Any = json.loads(body)
     except (ValueError, RecursionError) as error:
@@ -94,10 +94,10 @@ def _instances(body: bytes) -> list[bytes]:
     instances = document["instances"]
     if not 1 <= len(instances) <= limits.MAX_INSTANCES:
         raise Refused(400, "invalid_batch", f"{len(instances)} instances: expected 1 to {limits.MAX_INSTANCES}")
-    return [_decoded(instance, index) for index, instance in enumerate(instances)]
+    return [_decode_instance(instance, index) for index, instance in enumerate(instances)]
 
 
-def _decoded(instance: Any, index: int) -> bytes:
+def _decode_instance(instance: Any, index: int) -> bytes:
     if not isinstance(instance, dict) or set(instance) != {"data"} or not isinstance(instance["data"], str):
         raise Refused(400, "invalid_batch", f'instances[{index}]: expected {{"data": "<base64>"}}')
     text = instance["data"].rstrip("=")
@@ -107,7 +107,7 @@ def _decoded(instance: Any, index: int) -> bytes:
         raise Refused(400, "invalid_base64", f"instances[{index}].data is not base64") from error
 
 
-def read_wishes(attributes: str) -> Wishes:
+def parse_options(attributes: str) -> RequestOptions:
     """Parse `X-Amzn-SageMaker-Custom-Attributes`: such as `task=objects;min_score=0.3`. All are optional.
 
     Raises:
@@ -116,20 +116,22 @@ def read_wishes(attributes: str) -> Wishes:
     values: dict[str, str] = {}
     for part in filter(None, (attribute.strip() for attribute in attributes.split(";"))):
         name, _, value = part.partition("=")
-        if name not in NAMES or name in values:
-            raise Refused(400, "invalid_attribute", f"attribute {name!r}: expected {', '.join(NAMES)}, once each")
+        if name not in ATTRIBUTE_NAMES or name in values:
+            raise Refused(
+                400, "invalid_attribute", f"attribute {name!r}: expected {', '.join(ATTRIBUTE_NAMES)}, once each"
+            )
         values[name] = value
     if "task" in values and not keys.is_id(values["task"]):
         raise Refused(400, "invalid_attribute", "task is invalid: expected 1 to 64 letters, digits, - and _")
-    for name, choices in CHOICES.items():
+    for name, choices in ATTRIBUTE_CHOICES.items():
         if values.get(name, choices[0]) not in choices:
             raise Refused(400, "invalid_attribute", f"{name} is {values[name]!r}: expected {' or '.join(choices)}")
-    return Wishes(
-        min_score=_score(values.get("min_score")),
-        max_detections=_count("max_detections", values.get("max_detections"), limits.MAX_DETECTIONS),
+    return RequestOptions(
+        min_score=_parse_score(values.get("min_score")),
+        max_detections=_parse_count("max_detections", values.get("max_detections"), limits.MAX_DETECTIONS),
         task=values.get("task"),
         as_detections="format" in values,
-        test=_count("test", values.get("test"), LAST_VERSION),
+        test=_parse_count("test", values.get("test"), MAX_VERSION),
         reading=Reading(
             day_first=DATE_ORDERS.get(values.get("date_order")), decimal=DECIMAL_MARKS.get(values.get("decimal_mark"))
         ),
@@ -137,7 +139,7 @@ def read_wishes(attributes: str) -> Wishes:
     )
 
 
-def _score(text: str | None) -> float | None:
+def _parse_score(text: str | None) -> float | None:
     if text is None:
         return None
     if not NUMBER.fullmatch(text) or float(text) > 1:
@@ -145,7 +147,7 @@ def _score(text: str | None) -> float | None:
     return float(text)
 
 
-def _count(name: str, text: str | None, most: int) -> int | None:
+def _parse_count(name: str, text: str | None, most: int) -> int | None:
     if text is None:
         return None
     if not re.fullmatch(r"\d{1,6}", text) or not 1 <= int(text) <= most:

@@ -38,7 +38,7 @@ def serve_until_stopped(
         timeout=limits.SAGEMAKER_MODEL_SECONDS,
         shutdown_timeout=STOP_SECONDS,
     )
-    server.error_log = _complain
+    server.error_log = _log_server_error
     server.max_request_body_size = limits.SAGEMAKER_REALTIME_PAYLOAD_BYTES
     if stop is None:
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -56,5 +56,5 @@ def serve_until_stopped(
     thread.join()
 
 
-def _complain(msg: str = "", level: int = logging.INFO, traceback: bool = False) -> None:
+def _log_server_error(msg: str = "", level: int = logging.INFO, traceback: bool = False) -> None:
     logging.getLogger("server").log(level, msg, exc_info=traceback)

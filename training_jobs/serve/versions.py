@@ -15,7 +15,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import GoldenTest, Manifest, ServedPointer
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.prediction.versions import check_usable, needed_files, with_onnx
+from edgetrain.prediction.versions import add_attached_onnx, check_usable, list_needed_files
 from edgetrain.stores.base import ObjectStore, find_record, parse_record, read_verified
 
 FIRST_VERSION: Final = 1
@@ -41,7 +41,7 @@ class Registry:
     task: str | None
     first: Path
 
-    def served(self, task: str) -> Version | None:
+    def find_live_version(self, task: str) -> Version | None:
         """Return the task's live version, or the model in `first` if none was promoted; None if there is nothing to serve.
 
         Raises:
@@ -60,7 +60,7 @@ class Registry:
             raise DataInvalid(f"{key} is of task {pointer.task!r}: expected {task!r}")
         return Version(task, pointer.version, pointer.manifest_sha256)
 
-    def published(self, task: str, number: int) -> Version:
+    def read_version(self, task: str, number: int) -> Version:
         """Return a published version with the hash of its manifest, whether or not it was promoted.
 
         Raises:
@@ -84,9 +84,9 @@ class Registry:
             return
         key = keys.model_file(version.task, version.number, keys.MANIFEST_FILE)
         manifest = parse_record(read_verified(self.store, key, version.manifest_sha256), key, Manifest)
-        check_usable(manifest := with_onnx(manifest, self.store.get))
+        check_usable(manifest := add_attached_onnx(manifest, self.store.get))
         entries = {entry.name: entry for entry in manifest.files}
         with tempfile.TemporaryDirectory(prefix="edgetrain-model-") as folder:
-            for name in needed_files(manifest):
+            for name in list_needed_files(manifest):
                 Path(folder, name).write_bytes(read_verified(self.store, entries[name].key, entries[name].sha256))
             yield Path(folder), manifest.golden

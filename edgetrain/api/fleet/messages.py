@@ -7,7 +7,7 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts import Contract, Identifier, VersionFailure
 from edgetrain.contracts.base import optional
-from edgetrain.contracts.privacy.examples import LEAST_BUDGET, MOST_EXAMPLE_EPSILON
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
 
 
 class DeviceModelEntry(Contract):
@@ -121,8 +121,8 @@ class NewSite(Contract):
     )
     epsilon: float | None = optional(
         "The privacy budget for each example that the invitation proposes.",
-        ge=LEAST_BUDGET,
-        le=MOST_EXAMPLE_EPSILON,
+        ge=MIN_BUDGET,
+        le=MAX_EXAMPLE_EPSILON,
         strict=True,
     )
 

@@ -12,8 +12,8 @@ from edgetrain.api.ports import VersionStore
 from edgetrain.contracts import Contract, DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, RequestRefused
-from edgetrain.prediction.interfaces import served_interface
-from edgetrain.prediction.versions import attached_onnx, check_usable, with_onnx
+from edgetrain.prediction.interfaces import read_served_interface
+from edgetrain.prediction.versions import add_attached_onnx, check_usable, read_attached_onnx
 
 Record = TypeVar("Record", bound=Contract)
 #: Number of cached manifests in a warm function; each has a few kilobytes.
@@ -69,15 +69,15 @@ class Catalogue:
 
     def with_attached(self, task: str, version: int) -> Manifest:
         """Return a version's manifest with the files that were attached later. Raises as `manifest` does."""
-        return with_onnx(self.manifest(task, version), self._stored)
+        return add_attached_onnx(self.manifest(task, version), self._stored)
 
     def interface(self, task: str, version: int) -> ModelInterface:
         """Return what a live version takes and answers. Raises as `description` does."""
-        return served_interface(self.description(task, version), version, self._stored)
+        return read_served_interface(self.description(task, version), version, self._stored)
 
     def attached_min_score(self, task: str, version: int) -> float | None:
         """Return the score threshold of a version's `model.onnx`, if that is a detector."""
-        found = attached_onnx(task, version, self._stored)
+        found = read_attached_onnx(task, version, self._stored)
         return None if found is None else found[0].min_score
 
     def usable(self, task: str, version: int) -> Manifest:

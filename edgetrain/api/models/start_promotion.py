@@ -1,7 +1,7 @@
 """`POST /models/{task}/promotions` and `GET /models/{task}/promotions/{id}`: deploy a version to its endpoint, and follow that.
 
 A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
-(`edgetrain.central.serve_version`).
+(`edgetrain.central_steps.serve_version`).
 """
 
 import json

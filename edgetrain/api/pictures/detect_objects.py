@@ -6,21 +6,19 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.api.http import MODEL_VERSION, NO_STORE, Request, Response, read_query
 from edgetrain.api.models.catalogue import checked_task
-from edgetrain.api.pictures.sent_pictures import metadata_name, sent_picture
-from edgetrain.api.ports import Endpoints, PictureStore
+from edgetrain.api.pictures.sent_pictures import metadata_name, sent_image
+from edgetrain.api.ports import Endpoints, ImageStore
 from edgetrain.api.queries import DetectionQuery
 from edgetrain.detection.pictures import JPEG, PNG, media_type, shrink
 from edgetrain.support.telemetry import Measures
 
 #: Media type -> file extension of the image's key.
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
-PICTURE_ID: Final = "X-Picture-Id"
+IMAGE_ID: Final = "X-Picture-Id"
 
 
-def detect_objects(
-    pictures: PictureStore | None, endpoints: Endpoints, measures: Measures, request: Request
-) -> Response:
-    """Detect the objects in the image, best first. `pictures` is None if images are not stored.
+def detect_objects(images: ImageStore | None, endpoints: Endpoints, measures: Measures, request: Request) -> Response:
+    """Detect the objects in the image, best first. `images` is None if images are not stored.
 
     The request is checked and the image decoded before anything is stored. The image is stored unchanged before the endpoint is called,
     or, on the shared endpoint, after its answer has shown that the task is a detector.
@@ -33,25 +31,23 @@ def detect_objects(
     """
     query = read_query(request, DetectionQuery)
     task = checked_task(query.task)
-    sent = sent_picture(request)
+    sent = sent_image(request)
     small = shrink(sent.body)
     headers = {"Cache-Control": NO_STORE}
-    if pictures is not None and task in endpoints.tasks:
-        headers[PICTURE_ID] = _keep(pictures, sent.body, sent.name)
+    if images is not None and task in endpoints.tasks:
+        headers[IMAGE_ID] = _keep(images, sent.body, sent.name)
     answer = endpoints.detect(task, small.body, JPEG, min_score=query.min_score, max_detections=query.max_detections)
-    if pictures is not None and task not in endpoints.tasks:
-        headers[PICTURE_ID] = _keep(pictures, sent.body, sent.name)
+    if images is not None and task not in endpoints.tasks:
+        headers[IMAGE_ID] = _keep(images, sent.body, sent.name)
     measures.add("DetectObjectsBestScore", 100 * max((float(row[1]) for row in answer.rows), default=0.0), task=task)
     if answer.version is not None:
         headers[MODEL_VERSION] = answer.version
     return Response(200, [{"prediction": answer.rows}], headers)
 
 
-def _keep(pictures: PictureStore, body: bytes, name: str) -> str:
+def _keep(images: ImageStore, body: bytes, name: str) -> str:
     """Store the image under a new id and return the id."""
     kind = media_type(body) or JPEG
     picture_id = str(uuid.uuid4())
-    pictures.keep(
-        keys.incoming_picture(picture_id, EXTENSIONS[kind]), body, content_type=kind, name=metadata_name(name)
-    )
+    images.keep(keys.incoming_image(picture_id, EXTENSIONS[kind]), body, content_type=kind, name=metadata_name(name))
     return picture_id

@@ -51,6 +51,6 @@ def shown_feedback(store: FeedbackStore, row: Feedback, now: datetime) -> Feedba
     return FeedbackShown(
         feedback=entry_of(row),
         labels=row.labels,
-        url=store.picture_address(row, seconds=limits.DOWNLOAD_SECONDS),
+        url=store.image_address(row, seconds=limits.DOWNLOAD_SECONDS),
         expires_at=expires_at.isoformat(timespec="seconds"),
     )

@@ -12,12 +12,12 @@ from edgetrain.api.routes.base import (
     DATA,
     DETECT_MB,
     FEEDBACK,
+    IMAGE,
     MODELS,
     NAMELESS,
     OBJECTS,
     OF_ENDPOINT,
     OF_TASK,
-    PICTURE,
     STATE_TABLE,
     ApiRoute,
     Function,
@@ -53,19 +53,19 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             )
         },
         (
-            *PICTURE,
+            *IMAGE,
             "name_invalid",
             "unsupported_media_type",
             "not_a_detector",
             *OF_ENDPOINT,
             *OF_TASK,
         ),
-        f"JPEG or PNG by content, at most {limits.PICTURE_BYTES} bytes and {limits.PICTURE_SIDE} pixels a side. EXIF's orientation is "
+        f"JPEG or PNG by content, at most {limits.IMAGE_BYTES} bytes and {limits.IMAGE_SIDE} pixels a side. EXIF's orientation is "
         "respected: coordinates are those of the upright image. The image is stored for a day under the id in "
         "`X-Picture-Id`, unless the deployment does not store images.",
         query=queries.DetectionQuery,
         body=messages.DetectionRequest,
-        example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.PICTURE}"},
+        example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.IMAGE}"},
         files=("image/jpeg", "image/png"),
         records=CHANGES_NOTHING,
         function=Function(

@@ -113,7 +113,7 @@ def add_feedback(
     feedback = Feedback(
         id=feedback_id,
         task=task,
-        picture_key=keys.feedback_picture(task, feedback_id, EXTENSIONS[kind]),
+        picture_key=keys.feedback_image(task, feedback_id, EXTENSIONS[kind]),
         sha256=sha256,
         width=seen.width,
         height=seen.height,

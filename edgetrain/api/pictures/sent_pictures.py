@@ -30,14 +30,14 @@ NAME_BYTES: Final = limits.S3_METADATA_BYTES // 2
 
 
 @dataclass(frozen=True)
-class SentPicture:
+class SentImage:
     """A file as it was sent, and the name that its sender gave it (may be empty). The content is not checked."""
 
     body: bytes
     name: str = ""
 
 
-def sent_picture(request: Request) -> SentPicture:
+def sent_image(request: Request) -> SentImage:
     """Return the image of a request.
 
     Raises:
@@ -48,7 +48,7 @@ def sent_picture(request: Request) -> SentPicture:
     content_type = request.headers.get("content-type", "")
     kind = content_type.partition(";")[0].strip().lower()
     if kind in (*PICTURES, *OTHER_NAMES):
-        return SentPicture(request.body)
+        return SentImage(request.body)
     if kind != JSON:
         raise _unsupported(f"the content type is {shown(content_type)}: expected {JSON}, {' or '.join(PICTURES)}")
     if (charset := charset_of(request)) and charset not in {"utf-8", "utf8"}:
@@ -123,26 +123,26 @@ def decode_base64(text: str) -> bytes:
     if len(plain) % 4 == 1 or (padding and (padding > 2 or len(digits) % 4)):
         raise _no_base64("has an invalid length")
     size = len(plain) * 3 // 4
-    if size > limits.PICTURE_BYTES:
+    if size > limits.IMAGE_BYTES:
         raise RequestRefused(
-            f"the image has {size} bytes: expected at most {limits.PICTURE_BYTES}", code="picture_too_large"
+            f"the image has {size} bytes: expected at most {limits.IMAGE_BYTES}", code="picture_too_large"
         )
     return binascii.a2b_base64(plain + b"=" * (-len(plain) % 4))
 
 
-def _from_object(document: dict[str, Any]) -> SentPicture:
+def _from_object(document: dict[str, Any]) -> SentImage:
     unknown = [field for field in document if field not in FIELDS]
     if unknown:
         raise body_invalid(f"the body has the unknown field {shown(unknown[0])}")
     name = document.get("name", "")
-    if not isinstance(name, str) or len(name) > limits.PICTURE_NAME_CHARACTERS or not _is_text(name):
+    if not isinstance(name, str) or len(name) > limits.IMAGE_NAME_CHARACTERS or not _is_text(name):
         raise RequestRefused(
-            f"name is invalid: expected text of at most {limits.PICTURE_NAME_CHARACTERS} characters",
+            f"name is invalid: expected text of at most {limits.IMAGE_NAME_CHARACTERS} characters",
             code="name_invalid",
         )
     if "file" not in document:
         raise RequestRefused('the body has no "file": expected the image as a data URL or base64', code="file_missing")
-    return SentPicture(decode_file(document["file"]), name)
+    return SentImage(decode_file(document["file"]), name)
 
 
 def _is_text(name: str) -> bool:

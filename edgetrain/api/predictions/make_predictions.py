@@ -66,8 +66,8 @@ def _media_type(request: Request) -> str:
         line = request.body.count(b"\n", 0, at) + 1
         remedy = f", or the file with Content-Type: {BINARY}" if kind == CSV else ""
         raise RequestRefused(f"line {line} of the body is not UTF-8: send UTF-8{remedy}", code="input_invalid")
-    if kind == BINARY and (picture := media_type(request.body)):
-        return picture
+    if kind == BINARY and (image := media_type(request.body)):
+        return image
     if (charset := charset_of(request)) is not None and not CHARSET.fullmatch(charset):
         raise _unsupported(f"the charset is {shown(charset)}: expected a name such as utf-8 or windows-1252")
     return TYPES[kind] if charset is None else f"{TYPES[kind]}; charset={charset}"

@@ -15,8 +15,14 @@ from edgetrain.api.queries import BrowserWorkQuery
 from edgetrain.api.rounds.contributions import Rounds, Sender, round_id, sender_of
 from edgetrain.contracts import Availability, CheckIn, CountedUpdate, OpenRound, StoredFile, TaskFile, Ticket, TicketRow
 from edgetrain.errors import RequestRefused
-from edgetrain.federated.invitations import count_free_seats, is_invited, sweep_interval, ticket_id, waits_for
-from edgetrain.federated.protocol.features import CODE, EARLIER_FEATURES, METRICS, required_features, terms_for
+from edgetrain.federated.invitations import (
+    compute_sweep_interval,
+    count_free_seats,
+    derive_ticket_id,
+    find_reason_to_wait,
+    is_invited,
+)
+from edgetrain.federated.protocol.features import CODE, LEGACY_FEATURES, METRICS, adapt_terms, list_required_features
 from edgetrain.fleet.pace import UNKNOWN_TASK
 from edgetrain.fleet.software import software_of
 from edgetrain.stores.fleet.tickets import Opened
@@ -52,9 +58,9 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     software = software_of(request.headers)
     seen = CheckIn(client=client, kind=sender.kind, availability=availability, seen_at=now, software=software)
     known = _check_in(rounds, task, sender, seen)
-    openings, held, done = rounds.tickets.openings(task), waits_for(availability), False
+    openings, held, done = rounds.tickets.openings(task), find_reason_to_wait(availability), False
     shown_to_it = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
-    able = [opened for opened in shown_to_it if features.issuperset(required_features(opened.round))]
+    able = [opened for opened in shown_to_it if features.issuperset(list_required_features(opened.round))]
     for opened in sorted(able, key=lambda opened: opened.round.opened_at) if held is None else ():
         ticket = _ticket(rounds, opened, known, now)
         done = done or (ticket is not None and ticket.state != "GIVEN")
@@ -75,7 +81,9 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     is_known = bool(openings) or rounds.trains(task)
     reason: str | None = held or (None if is_known else "program")
     if reason is None and not able and any(now < opened.round.deadline for opened in shown_to_it):
-        lacking = ({name for name in required_features(opened.round) if name not in features} for opened in shown_to_it)
+        lacking = (
+            {name for name in list_required_features(opened.round) if name not in features} for opened in shown_to_it
+        )
         reason = "code" if any(all(name.startswith(CODE) for name in names) for names in lacking) else "upgrade"
         if sender.kind == "browser" and all(opened.round.trainer for opened in shown_to_it):
             reason = "trainer"
@@ -100,7 +108,7 @@ def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
     """Return the features that a client has. A web page that names none may be of the first version, which ignores unknown fields."""
     if "features" in query:
         return frozenset(name.strip() for name in query["features"].split(","))
-    return frozenset() if "origin" in request.headers else EARLIER_FEATURES
+    return frozenset() if "origin" in request.headers else LEGACY_FEATURES
 
 
 def _availability(query: dict[str, str]) -> Availability:
@@ -141,7 +149,7 @@ def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> Check
     if (
         row is None
         or row.seen_at < now - limits.CHECK_IN_KEPT_SECONDS
-        or waits_for(row.availability) != waits_for(seen.availability)
+        or find_reason_to_wait(row.availability) != find_reason_to_wait(seen.availability)
     ):
         return rounds.tickets.check_in(task, client, partial(_updated, seen))
     return row
@@ -157,11 +165,11 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
     row, client = opened.round, known.client
     if not known.may_join(row.run_id, row.round, row.device_rounds):
         return None
-    if not opened.waits(now + limits.LEAST_TICKET_SECONDS):
+    if not opened.waits(now + limits.MIN_TICKET_SECONDS):
         return None
     if row.share < 1 and not is_invited(row, client, now, rounds.pace.pause(row.task, now)):
         return None
-    ticket = ticket_id(row, client)
+    ticket = derive_ticket_id(row, client)
     issued = rounds.tickets.ticket(row.run_id, row.round, ticket)
     if issued is None:
         if not _take_seat(rounds, opened, now):
@@ -176,7 +184,7 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
 def _take_seat(rounds: Rounds, opened: Opened, now: float) -> bool:
     """Take one of a round's seats. If it is full, look from time to time for tickets that no longer need theirs."""
     row = opened.round
-    if not opened.has_seat and now >= opened.swept_at + sweep_interval(row):
+    if not opened.has_seat and now >= opened.swept_at + compute_sweep_interval(row):
         opened = rounds.tickets.sweep(opened, now, lambda tickets: count_free_seats(row, tickets, now))
     return opened.has_seat and rounds.tickets.take_seat(opened)
 
@@ -193,8 +201,8 @@ def ticket_of(
 ) -> Ticket:
     """Return a ticket. Only a client that names its features knows the field `requires`."""
     return Ticket(
-        **terms_for(row, features),
-        ticket=ticket_id(row, client),
+        **adapt_terms(row, features),
+        ticket=derive_ticket_id(row, client),
         round_id=round_id(row),
         client=client,
         program=file_of(rounds.models, row.program),
@@ -204,7 +212,7 @@ def ticket_of(
         strategy=None if row.strategy is None else file_of(rounds.models, row.strategy),
         last_update=last_update,
         measuring=row.measuring if METRICS in features else None,
-        requires=required_features(row) if names_features else (),
+        requires=list_required_features(row) if names_features else (),
         deadline=datetime.fromtimestamp(row.deadline, UTC).isoformat(timespec="seconds"),
         seconds=row.deadline - now,
         heartbeat_seconds=limits.HEARTBEAT_SECONDS,

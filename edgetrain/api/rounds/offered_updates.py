@@ -8,7 +8,7 @@ from edgetrain.api.rounds.uploads import continue_upload
 from edgetrain.contracts import OpenRound, Receipt, Refusal, Tally, TicketRow, UpdateOffer, Upload
 from edgetrain.errors import RequestRefused, UpdateOutOfBounds, UpdateRefused
 from edgetrain.federated.headers import MemorySource
-from edgetrain.federated.protocol.formats import rules_of, update_format_of
+from edgetrain.federated.protocol.formats import get_update_format, make_update_rules
 from edgetrain.federated.sums.aggregation import Update
 from edgetrain.stores.base import StoredObject
 
@@ -53,7 +53,7 @@ def judge_update(
     )
     try:
         update = Update(ticket.client, offer.num_examples, source)
-        update_format_of(opened).check(update, rules_of(opened, spec, opened.weights.sha256))
+        get_update_format(opened).check(update, make_update_rules(opened, spec, opened.weights.sha256))
     except UpdateRefused as error:
         return Refusal.of(opened.run_id, opened.round, error, ticket.kind)
     declared = () if spec.trainer is None or opened.privacy is not None else spec.trainer.train_metrics
@@ -97,7 +97,7 @@ def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
         raise RequestRefused(
             "tally is set: expected it only with can_measure, for a ticket that wants metrics", code="body_invalid"
         )
-    most = update_format_of(opened).max_size(opened.weights.size)
+    most = get_update_format(opened).max_size(opened.weights.size)
     if offer.size > most:
         raise RequestRefused(
             f"the update has {offer.size} bytes: expected at most {most} for this model; no option raises that, so send only the "

@@ -12,7 +12,7 @@ from edgetrain.stores.fleet.pollers import Pollers
 FRESH_SECONDS, ROWS_A_SECOND = 5, 20
 #: It is also read again after the function has added this fraction of its rows, and at least this number: the fleet may be growing.
 GROWTH: Final = 0.1
-LEAST_GROWTH: Final = 10
+MIN_GROWTH: Final = 10
 
 
 class Pace:
@@ -42,7 +42,7 @@ class Pace:
             rows = self._pollers.current(now)
             self._census = Census(rows)
             self._fresh_until = now + max(FRESH_SECONDS, len(rows) / ROWS_A_SECOND)
-            self._writes_left = max(LEAST_GROWTH, GROWTH * len(rows))
+            self._writes_left = max(MIN_GROWTH, GROWTH * len(rows))
         return self._census
 
     def _store(self, row: Poller | None) -> None:

@@ -139,7 +139,7 @@ STORED: Final = ("storage_unavailable",)
 OF_TASK: Final = ("task_not_found", *STORED)
 OF_ENDPOINT: Final = ("endpoint_busy", "endpoint_failed", "endpoint_unavailable", "too_slow")
 OBJECTS: Final = ("objects_invalid", "class_invalid", "box_invalid")
-PICTURE: Final = (
+IMAGE: Final = (
     "file_missing",
     "file_invalid",
     "picture_empty",
@@ -148,7 +148,7 @@ PICTURE: Final = (
     "picture_dimensions",
     "picture_type",
 )
-FEEDBACK: Final = (*PICTURE, *OBJECTS, "version_invalid", "version_not_found", "file_not_found", *OF_TASK)
+FEEDBACK: Final = (*IMAGE, *OBJECTS, "version_invalid", "version_not_found", "file_not_found", *OF_TASK)
 UPDATE: Final = ("ticket_used", "update_too_large", *(code_of_update(error.__name__) for error in UPDATES))
 #: Errors about a device's token in a request that changes something.
 CHANGING: Final = ("token_for_reading", "token_used")

@@ -13,15 +13,15 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.cdk.access import acknowledge_objects, bucket_statements
+from edgetrain.cdk.access import acknowledge_objects, build_bucket_statements
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.physical_names import life_of_stack
+from edgetrain.cdk.physical_names import get_short_stack_id
 from edgetrain.cdk.sites import walls as site_walls
 from edgetrain.cdk.sites.job import SiteTrainingJob
 from edgetrain.cdk.sites.workflow import SiteWorkflow
 from edgetrain.cdk.state_functions import SMALL_MB
-from edgetrain.cdk.targets import target_of
+from edgetrain.cdk.targets import resolve_target
 from edgetrain.contracts import WAKE_PREFIX, SitePolicy
 from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX
 from edgetrain.deployment.packaging.contexts import site_context
@@ -69,9 +69,9 @@ class Site(Construct):
             SiteInvalid: The policy is invalid or for another account, or the stack has this construct already.
         """
         rules = policy_of(policy, "policy") if isinstance(policy, Mapping) else read_policy(Path(policy))
-        _check(Stack.of(scope), rules)
+        _check_stack(Stack.of(scope), rules)
         super().__init__(scope, construct_id)
-        self._target, self._application = target_of(self, architecture), application_dir()
+        self._target, self._application = resolve_target(self, architecture), application_dir()
         layers = Layers(
             self,
             "Layers",
@@ -79,12 +79,14 @@ class Site(Construct):
             archives=build_layers(self._target, self._application),
             extra="signatures",
         )
-        self._bucket = site_walls.site_bucket(self)
-        courier = self._function("SiteCourier", layers.with_extra, site_walls.COURIER, COURIER_MB, COURIER_SECONDS)
-        site_walls.hide_key(self._bucket, courier.role)
-        train = self._train(rules, layers)
+        self._bucket = site_walls.create_site_bucket(self)
+        courier = self._create_function(
+            "SiteCourier", layers.with_extra, site_walls.COURIER, COURIER_MB, COURIER_SECONDS
+        )
+        site_walls.restrict_keys_to_courier(self._bucket, courier.role)
+        train = self._create_trainer(rules, layers)
         machine = SiteWorkflow(self, "Workflow", policy=rules, courier=courier, train=train).state_machine
-        wake = self._wake(rules, layers, machine)
+        wake = self._create_wake_function(rules, layers, machine)
         self.bucket: s3.IBucket = self._bucket
         self.state_machine: sfn.IStateMachine = machine
         self.functions: dict[str, lambda_.Function] = {
@@ -101,18 +103,18 @@ class Site(Construct):
         for name, value in outputs.items():
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(SITE_OUTPUT_PREFIX + name)
 
-    def _train(self, rules: SitePolicy, layers: Layers) -> LeastPrivilegeFunction | SiteTrainingJob:
+    def _create_trainer(self, rules: SitePolicy, layers: Layers) -> LeastPrivilegeFunction | SiteTrainingJob:
         """Create what reads the data and trains, in an isolated VPC: a function, or a SageMaker job if the policy has an instance type."""
-        data = site_walls.data_grants(self, rules)
-        grants = [statement for bucket, objects in data for statement in bucket_statements(objects, bucket)]
+        data = site_walls.build_data_grants(self, rules)
+        grants = [statement for bucket, objects in data for statement in build_bucket_statements(objects, bucket)]
         if rules.data_keys:
             grants.append(iam.PolicyStatement(actions=["kms:Decrypt"], resources=[*rules.data_keys]))
-        network = site_walls.closed_network(self, self._bucket, [bucket for bucket, _ in data])
+        network = site_walls.create_isolated_network(self, self._bucket, [bucket for bucket, _ in data])
         train: LeastPrivilegeFunction | SiteTrainingJob
         if rules.instance_type is None:
-            train = self._function(
+            train = self._create_function(
                 "SiteTrain",
-                layers.with_another("site"),
+                layers.select_layers("site"),
                 site_walls.TRAIN,
                 rules.memory_mb,
                 limits.LAMBDA_TIMEOUT_SECONDS,
@@ -128,23 +130,25 @@ class Site(Construct):
                 context=site_context(self._target, self._application, rules.requirements),
                 bucket=self._bucket,
                 network=network,
-                grants=[*bucket_statements(site_walls.TRAIN, self._bucket), *grants],
+                grants=[*build_bucket_statements(site_walls.TRAIN, self._bucket), *grants],
             )
             acknowledge_objects(site_walls.TRAIN, train.role, self._bucket)
         for bucket, objects in data:
             acknowledge_objects(objects, train.role, bucket)
         return train
 
-    def _wake(self, rules: SitePolicy, layers: Layers, machine: sfn.IStateMachine) -> LeastPrivilegeFunction:
+    def _create_wake_function(
+        self, rules: SitePolicy, layers: Layers, machine: sfn.IStateMachine
+    ) -> LeastPrivilegeFunction:
         """Create the function that the operator's account may invoke to start the site's state machine."""
-        wake = self._function(
+        wake = self._create_function(
             "SiteWake",
             layers.plain,
             site_walls.WAKE,
             SMALL_MB,
             WAKE_SECONDS,
             grants=[iam.PolicyStatement(actions=["states:StartExecution"], resources=[machine.state_machine_arn])],
-            function_name=WAKE_PREFIX + life_of_stack(),
+            function_name=WAKE_PREFIX + get_short_stack_id(),
         )
         wake.function.add_environment("STATE_MACHINE", machine.state_machine_arn)
         wake.function.add_environment("WAKES_PER_DAY", str(rules.wakes_per_day))
@@ -152,7 +156,7 @@ class Site(Construct):
         wake.function.add_permission("Operator", principal=iam.AccountPrincipal(rules.operator))
         return wake
 
-    def _function(
+    def _create_function(
         self,
         name: str,
         layers: Sequence[lambda_.ILayerVersion],
@@ -171,7 +175,7 @@ class Site(Construct):
             name=name,
             target=self._target,
             layers=layers,
-            grants=[*bucket_statements(objects, self._bucket), *grants],
+            grants=[*build_bucket_statements(objects, self._bucket), *grants],
             environment={"SITE_BUCKET": self._bucket.bucket_name},
             memory_mb=memory_mb,
             timeout=Duration.seconds(seconds),
@@ -182,7 +186,7 @@ class Site(Construct):
         return function
 
 
-def _check(stack: Stack, rules: SitePolicy) -> None:
+def _check_stack(stack: Stack, rules: SitePolicy) -> None:
     """Raise `SiteInvalid` if the policy is not for the stack's account, or if the stack already has a `Site`."""
     if rules.account is None:
         raise SiteInvalid(

@@ -11,8 +11,8 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct
 
 from edgetrain.cdk.container_image import ContainerImage
-from edgetrain.cdk.network import JOB_INTERFACES, Network
-from edgetrain.cdk.sagemaker_role import JOBS_LOG, SageMakerRole
+from edgetrain.cdk.network import JOB_VPC_ACTIONS, Network
+from edgetrain.cdk.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
 from edgetrain.contracts import SitePolicy
 from edgetrain.contracts.sites.hyperparameters import policy_parts
 from edgetrain.owner import layout
@@ -37,17 +37,17 @@ class SiteTrainingJob(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         self._policy, self._bucket, self._network = policy, bucket, network
-        self._image = ContainerImage.built(self, context, TARGET)
+        self._image = ContainerImage.build(self, context, TARGET)
         self.role = SageMakerRole(
             self,
             "Job",
             repository_arn=self._image.repository_arn,
-            log_groups=f"{JOBS_LOG}*",
-            namespace=JOBS_LOG,
-            more=[*grants, iam.PolicyStatement(actions=[*JOB_INTERFACES], resources=["*"])],
+            log_groups=f"{JOBS_LOG_GROUP}*",
+            namespace=JOBS_LOG_GROUP,
+            more=[*grants, iam.PolicyStatement(actions=[*JOB_VPC_ACTIONS], resources=["*"])],
         ).role
 
-    def fields(self, step: str, seconds: int | str) -> dict[str, Any]:
+    def build_state_fields(self, step: str, seconds: int | str) -> dict[str, Any]:
         """Return the fields of a state that runs `step` as a job, for the attempt that the state's input names.
 
         `seconds` is the time limit: a number, or a JSONPath to one.

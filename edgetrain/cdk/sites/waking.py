@@ -8,7 +8,7 @@ from edgetrain.cdk.nag import acknowledge_resources
 from edgetrain.contracts import WAKE_PREFIX
 
 
-def let_wake_sites(scope: Construct, role: iam.IRole) -> None:
+def grant_wake_sites(scope: Construct, role: iam.IRole) -> None:
     """Allow a role to wake any site. Each site admits this account, so a new one needs no deployment here."""
     sites = f"arn:{Aws.PARTITION}:lambda:*:*:function:{WAKE_PREFIX}*"
     policy = iam.Policy(

@@ -12,7 +12,7 @@ from constructs import Construct
 from edgetrain import keys, limits
 from edgetrain.cdk.nag import acknowledge
 from edgetrain.cdk.network import Network
-from edgetrain.cdk.storage import private_bucket, write_once
+from edgetrain.cdk.storage import create_private_bucket, deny_overwrites
 from edgetrain.contracts import SitePolicy
 from edgetrain.owner import layout
 from edgetrain.support.grants import Objects
@@ -47,19 +47,19 @@ TRAIN: Final = Objects(
     lists_versions=(STATES,),
     deletes_versions=(STATES,),
 )
-TEMPORARY_FOR: Final = Duration.days(limits.SITE_WORK_DAYS)
-NO_FLOW_LOGS: Final = (
+TEMPORARY_LIFETIME: Final = Duration.days(limits.SITE_WORK_DAYS)
+NO_FLOW_LOGS_REASON: Final = (
     "the VPC has no gateway besides its endpoint for S3, and flow logs would not show the buckets that are used"
 )
 
 
-def site_bucket(scope: Construct) -> s3.Bucket:
+def create_site_bucket(scope: Construct) -> s3.Bucket:
     """Create the site's bucket, in which no record of the audit log can be replaced or deleted, also after the stack is gone."""
-    rules = tuple(s3.LifecycleRule(prefix=prefix, expiration=TEMPORARY_FOR) for prefix in layout.TEMPORARY)
-    bucket = private_bucket(scope, "Bucket", key=None, rules=rules)
-    bucket.add_to_resource_policy(write_once(bucket, AUDIT))
+    rules = tuple(s3.LifecycleRule(prefix=prefix, expiration=TEMPORARY_LIFETIME) for prefix in layout.TEMPORARY)
+    bucket = create_private_bucket(scope, "Bucket", key=None, rules=rules)
+    bucket.add_to_resource_policy(deny_overwrites(bucket, AUDIT))
     bucket.add_to_resource_policy(
-        _denied("KeptAudit", ["s3:DeleteObject", "s3:DeleteObjectVersion"], bucket.arn_for_objects(AUDIT))
+        _deny_everyone("KeptAudit", ["s3:DeleteObject", "s3:DeleteObjectVersion"], bucket.arn_for_objects(AUDIT))
     )
     assert bucket.policy is not None  # noqa: S101 (it has the statements above)
     bucket.policy.apply_removal_policy(
@@ -68,15 +68,15 @@ def site_bucket(scope: Construct) -> s3.Bucket:
     return bucket
 
 
-def hide_key(bucket: s3.Bucket, courier: iam.IRole) -> None:
+def restrict_keys_to_courier(bucket: s3.Bucket, courier: iam.IRole) -> None:
     """Deny access to the site's private keys to every principal, including administrators, except the role of SiteCourier."""
     files = map(bucket.arn_for_objects, (layout.KEY_FILE, layout.PEER_KEY_FILE))
-    statement = _denied("HiddenKey", ["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"], *files)
+    statement = _deny_everyone("HiddenKey", ["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"], *files)
     statement.add_condition("ArnNotEquals", {"aws:PrincipalArn": courier.role_arn})
     bucket.add_to_resource_policy(statement)
 
 
-def data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBucket, Objects]]:
+def build_data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBucket, Objects]]:
     """Return each bucket that has data of the policy's tasks, with read access to those data.
 
     A location without a final slash may be a folder or a single object, so both are granted.
@@ -91,7 +91,7 @@ def data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBucket, 
     ]
 
 
-def closed_network(scope: Construct, own: s3.IBucket, data: Sequence[s3.IBucket]) -> Network:
+def create_isolated_network(scope: Construct, own: s3.IBucket, data: Sequence[s3.IBucket]) -> Network:
     """Create a VPC that reaches only S3: the site's bucket `own`, and the `data` buckets for reading."""
     vpc = ec2.Vpc(
         scope,
@@ -100,7 +100,7 @@ def closed_network(scope: Construct, own: s3.IBucket, data: Sequence[s3.IBucket]
         subnet_configuration=[ec2.SubnetConfiguration(name="Closed", subnet_type=ec2.SubnetType.PRIVATE_ISOLATED)],
         restrict_default_security_group=False,  # nothing is in that group, and the restriction would add a function
     )
-    acknowledge(vpc, {"AwsSolutions-VPC7": NO_FLOW_LOGS})
+    acknowledge(vpc, {"AwsSolutions-VPC7": NO_FLOW_LOGS_REASON})
     endpoint = vpc.add_gateway_endpoint("S3", service=ec2.GatewayVpcEndpointAwsService.S3)
     for actions, buckets in (
         (["s3:GetObject", "s3:ListBucket"], [own, *data]),
@@ -114,7 +114,7 @@ def closed_network(scope: Construct, own: s3.IBucket, data: Sequence[s3.IBucket]
     return Network(vpc, ec2.SubnetSelection(subnet_type=ec2.SubnetType.PRIVATE_ISOLATED), group)
 
 
-def _denied(name: str, actions: list[str], *resources: str) -> iam.PolicyStatement:
+def _deny_everyone(name: str, actions: list[str], *resources: str) -> iam.PolicyStatement:
     return iam.PolicyStatement(
         sid=name, effect=iam.Effect.DENY, principals=[iam.AnyPrincipal()], actions=actions, resources=[*resources]
     )

@@ -12,18 +12,18 @@ from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, without_resource
-from edgetrain.cdk.delivered_logs import delivered_logs
-from edgetrain.cdk.invocation import invoke
+from edgetrain.cdk.access import NO_RESOURCE_REASON, STATE_MACHINE_TRACES_AND_LOGS, allow_without_resource
+from edgetrain.cdk.delivered_logs import create_vended_log_group
+from edgetrain.cdk.invocation import create_invoke_state
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import TRIES_OF_TRANSFERS, TRIES_OF_WAITING_FOR_INSTANCES
+from edgetrain.cdk.retries import INSTANCE_QUOTA_RETRIERS, TRANSFER_RETRIERS
 from edgetrain.cdk.sites.job import JOB_PREFIX, SiteTrainingJob
-from edgetrain.cdk.training_job import acknowledge_jobs, job_grants, job_state, wait_for_instance
+from edgetrain.cdk.training_job import acknowledge_jobs, build_job_grants, create_job_state, wait_for_instance
 from edgetrain.contracts import SitePolicy
 
 ATTEMPT: Final = {"attempt": "$.attempt"}
-Working = tasks.LambdaInvoke | sfn.CustomState
+WorkState = tasks.LambdaInvoke | sfn.CustomState
 
 
 class SiteWorkflow(Construct):
@@ -43,37 +43,39 @@ class SiteWorkflow(Construct):
         functions = [one.function.function_arn for one in (courier, train) if isinstance(one, LeastPrivilegeFunction)]
         grants = [iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=functions)]
         if isinstance(train, SiteTrainingJob):
-            grants += job_grants(self, train.role, JOB_PREFIX)
+            grants += build_job_grants(self, train.role, JOB_PREFIX)
         role = iam.Role(
             self,
             "Role",
             assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
             inline_policies={
-                "Grants": iam.PolicyDocument(statements=[*grants, without_resource(*STATE_MACHINE_TRACES_AND_LOGS)])
+                "Grants": iam.PolicyDocument(
+                    statements=[*grants, allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS)]
+                )
             },
         )
-        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
         if isinstance(train, SiteTrainingJob):
             acknowledge_jobs(role, JOB_PREFIX)
         self.state_machine = sfn.StateMachine(
             self,
             "SiteWork",
             comment="One piece of a site's work: ask for it, do it, and send what the policy allows.",
-            definition_body=sfn.DefinitionBody.from_chainable(self._definition()),
+            definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
             role=role.without_policy_updates(),
             tracing_enabled=True,
             logs=sfn.LogOptions(
                 # Not "states": `FederatedTraining` in the same stack has that name.
-                destination=delivered_logs(self, "Logs", service="site", key=None),
+                destination=create_vended_log_group(self, "Logs", service="site", key=None),
                 level=sfn.LogLevel.ALL,
             ),
         )
 
-    def _definition(self) -> sfn.IChainable:
+    def _build_definition(self) -> sfn.IChainable:
         failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
-        ask = self._transferring("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
-        send = self._transferring("Send", ATTEMPT, failed, keeps_reply=False)
-        training, compare = self._working(send)
+        ask = self._create_transfer_state("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
+        send = self._create_transfer_state("Send", ATTEMPT, failed, keeps_reply=False)
+        training, compare = self._create_work_states(send)
         for state in training:
             # Send finds no result, and says that the work has failed. The error's text does not reach it.
             state.add_catch(send, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
@@ -84,40 +86,46 @@ class SiteWorkflow(Construct):
         send.next(compares)
         has_work = sfn.Choice(self, "Work?").when(sfn.Condition.is_present("$.attempt"), training[0])
         # Only the owner can start an execution with an attempt: SiteWake passes on only a run's id.
-        is_trial = sfn.Choice(self, "Trial?").when(sfn.Condition.is_present("$.attempt"), self._reading().next(done))
+        is_trial = sfn.Choice(self, "Trial?").when(
+            sfn.Condition.is_present("$.attempt"), self._create_read_state().next(done)
+        )
         return is_trial.otherwise(ask.next(has_work.otherwise(done)))
 
-    def _transferring(
+    def _create_transfer_state(
         self, state: str, request: dict[str, str], failed: sfn.Fail, *, keeps_reply: bool
     ) -> tasks.LambdaInvoke:
         """Create a state that invokes SiteCourier. If all retries fail, the failure is reported, so that the round does not wait."""
         step, fail_step = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
-        task = invoke(
-            self, state, self._courier, request, retriers=TRIES_OF_TRANSFERS, keeps_reply=keeps_reply, constants=step
+        task = create_invoke_state(
+            self, state, self._courier, request, retriers=TRANSFER_RETRIERS, keeps_reply=keeps_reply, constants=step
         )
-        report_failure = invoke(self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=fail_step)
+        report_failure = create_invoke_state(
+            self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=fail_step
+        )
         task.add_catch(report_failure.next(failed), errors=[sfn.Errors.ALL], result_path="$.failure")
         return task
 
-    def _reading(self) -> Working:
+    def _create_read_state(self) -> WorkState:
         """Create the state of an owner's trial, which only opens the data with the role that trains."""
         if isinstance(self._train, LeastPrivilegeFunction):
-            return self._invoking(self._train, "Read", "read")
-        return job_state(self, "Read", self._train.fields("read", limits.SITE_JOB_SECONDS))
+            return self._create_function_state(self._train, "Read", "read")
+        return create_job_state(self, "Read", self._train.build_state_fields("read", limits.SITE_JOB_SECONDS))
 
-    def _working(self, send: sfn.IChainable) -> tuple[list[Working], Working]:
+    def _create_work_states(self, send: sfn.IChainable) -> tuple[list[WorkState], WorkState]:
         """Create the states that read data. Return those that train, with the entry state first, and the one that compares models."""
         train = self._train
         if isinstance(train, LeastPrivilegeFunction):
-            return [self._invoking(train, "Train", "work")], self._invoking(train, "Compare", "compare")
-        work = train.fields("work", "$.seconds")
-        first = job_state(self, "Train", work)
-        later = job_state(self, "TrainWhenFree", work, TRIES_OF_WAITING_FOR_INSTANCES)
+            return [self._create_function_state(train, "Train", "work")], self._create_function_state(
+                train, "Compare", "compare"
+            )
+        work = train.build_state_fields("work", "$.seconds")
+        first = create_job_state(self, "Train", work)
+        later = create_job_state(self, "TrainWhenFree", work, INSTANCE_QUOTA_RETRIERS)
         wait_for_instance(self, first, later=later, never=send)
         # No ticket waits for a comparison, which trains all of the run's rounds again.
-        compare = train.fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
-        return [first, later], job_state(self, "Compare", compare, TRIES_OF_WAITING_FOR_INSTANCES)
+        compare = train.build_state_fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
+        return [first, later], create_job_state(self, "Compare", compare, INSTANCE_QUOTA_RETRIERS)
 
-    def _invoking(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
+    def _create_function_state(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
         constants = {"step": step, "policy": self._policy}
-        return invoke(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)
+        return create_invoke_state(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)

@@ -86,7 +86,7 @@ def detect(
     if out is not None:
         from edgetrain.detection.drawing import draw
 
-        write_picture(draw(read.rgb, found.detections), out)
+        write_image(draw(read.rgb, found.detections), out)
         found = found.model_copy(update={"out": str(out.absolute())})
     if as_json:
         console.emit(found)
@@ -118,7 +118,7 @@ def checked_ending(out: Path) -> Path:
     return out
 
 
-def write_picture(image: "Image.Image", out: Path) -> None:
+def write_image(image: "Image.Image", out: Path) -> None:
     """Write an image in the format of its file name extension.
 
     Raises:

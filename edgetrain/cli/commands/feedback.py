@@ -9,7 +9,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.commands import retrain
-from edgetrain.cli.commands.detect import SIDES, checked_ending, write_picture
+from edgetrain.cli.commands.detect import SIDES, checked_ending, write_image
 from edgetrain.cli.groups import new_group
 from edgetrain.errors import UsageError
 
@@ -79,10 +79,10 @@ def show(
 
     file = checked_ending(out or Path("feedback", f"{feedback_id}.jpg"))
     shown = deployment.feedback.show(feedback_id, task)
-    document, picture = shown.feedback, read_picture(shown.image)
+    document, image = shown.feedback, read_picture(shown.image)
     if out is None:
         file.parent.mkdir(exist_ok=True)
-    write_picture(draw(picture.rgb, document.objects), file)
+    write_image(draw(image.rgb, document.objects), file)
     if as_json:
         console.emit(FeedbackShownDocument(feedback=document, labels=shown.labels, out=str(file.absolute())))
         return

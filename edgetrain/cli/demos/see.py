@@ -100,7 +100,7 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
     from edgetrain.sdk.users.accounts import add_machine, invite
     from edgetrain.sdk.users.sign_in import connect_sign_in
 
-    pictures = {name: photograph(name) for name in PHOTOGRAPHS}
+    images = {name: photograph(name) for name in PHOTOGRAPHS}
     program = find_browser()
     if program is not None:
         playwright_or_raise()
@@ -120,9 +120,9 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
             add_machine(sign_in, MACHINE, ("detect",))
             say(f"{PERSON} can sign in to the web app, {MACHINE} can get tokens for the API")
         with steps.step("Send three photographs to the API") as say:
-            looked = tuple(_look(connection, pictures, out, say))
+            looked = tuple(_look(connection, images, out, say))
         with steps.step("Sign in to the web app with a browser, and take an image") as say:
-            screenshots = _browse(program, url, person, pictures, out, say)
+            screenshots = _browse(program, url, person, images, out, say)
         if stays:
             _stay(url, person)
     shutil.rmtree(out / CLOUD, ignore_errors=True)
@@ -130,7 +130,7 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
     return SeenDocument(photographs=looked, screenshots=screenshots)
 
 
-def _look(connection: "Connection", pictures: dict[str, bytes], out: Path, say: Say) -> "Iterator[LookedAt]":
+def _look(connection: "Connection", images: dict[str, bytes], out: Path, say: Say) -> "Iterator[LookedAt]":
     """Send each photograph to the API as the machine user, and write it with its boxes to `out`."""
     from edgetrain.detection.drawing import draw
     from edgetrain.detection.pictures import read_picture
@@ -141,7 +141,7 @@ def _look(connection: "Connection", pictures: dict[str, bytes], out: Path, say: 
 
     url = read_outputs(connection)["ApiUrl"]
     api = DetectionApi(url, fetch_token(connection, MACHINE), http_send())
-    for name, body in pictures.items():
+    for name, body in images.items():
         read = read_picture(body)
         detections = api.detect(body, read, task=TASK).detections
         (out / f"{name}.jpg").write_bytes(body)
@@ -160,7 +160,7 @@ def _look(connection: "Connection", pictures: dict[str, bytes], out: Path, say: 
 
 
 def _browse(
-    program: str | None, url: str, person: "InvitedDocument", pictures: dict[str, bytes], out: Path, say: Say
+    program: str | None, url: str, person: "InvitedDocument", images: dict[str, bytes], out: Path, say: Say
 ) -> tuple[str, ...]:
     """Use the web app in a browser, print its answers, and return the paths of the screenshots; none without a browser."""
     if program is None:
@@ -170,7 +170,7 @@ def _browse(
         return ()
     kept, eyes = [], {"permissions": ["camera"]}
     account = (url, person.name, person.password or "", PATIENCE_MS)
-    with browser(program, camera=pictures["astronaut"]) as running:
+    with browser(program, camera=images["astronaut"]) as running:
         with signed_in(running, *account, {**eyes, "viewport": DESKTOP}) as page:
             page.use_camera()
             page.take()

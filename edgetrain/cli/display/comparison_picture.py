@@ -22,7 +22,7 @@ BAR_ROOM: Final = 1.6
 BAR_NAMES: Final = {"central": "central", "large_batch": "large batch", "federated": "federated"}
 BARS: Final = ("seconds", "bytes", "dollars")
 #: Curves with more points than this are drawn without markers.
-MOST_MARKED: Final = 40
+MAX_MARKED: Final = 40
 
 
 def draw_comparison(document: "ComparisonDocument", folder: Path) -> tuple[Path, Path]:
@@ -52,7 +52,7 @@ def _curves(axes: Any, document: "ComparisonDocument") -> None:
             f": {scores.shown(document.metric, way.score)}" if way.score is not None else ""
         )
         label += " (failed)" if way.error else ""
-        marked = {"marker": marker, "markersize": 4} if len(points) <= MOST_MARKED else {}
+        marked = {"marker": marker, "markersize": 4} if len(points) <= MAX_MARKED else {}
         axes.plot(*zip(*points, strict=True), color=colour, linestyle=line, linewidth=2, label=label, **marked)
     if is_share:
         axes.set_ylim(0, 102)

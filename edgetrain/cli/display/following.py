@@ -101,7 +101,7 @@ def watch_to_success(run: "Run", where: "Console") -> None:
 
 def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress":
     """Print one line for each finished round, and the reasons for refused updates and missing metrics to standard error."""
-    from edgetrain.federated.refusal_groups import causes_of
+    from edgetrain.federated.refusal_groups import group_by_cause
 
     printed, last, said = 0, None, set[str]()
     for look in looks:
@@ -109,7 +109,7 @@ def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress
             where.print(line_of(round_, look.rounds), soft_wrap=True)
             remarks = [remark for remark in metrics_remarks([round_]) if remark not in said]
             said.update(remarks)
-            for cause in (*causes_of(round_.refused), *remarks):
+            for cause in (*group_by_cause(round_.refused), *remarks):
                 console.note(f"round {round_.round}: {cause}")
         printed, last = len(look.done), look
     return _known(last)
@@ -134,11 +134,11 @@ def picture(look: "RunProgress", bar: "Progress", *, lines: int | None = None) -
     from rich.console import Group
     from rich.text import Text
 
-    from edgetrain.federated.refusal_groups import causes_of
+    from edgetrain.federated.refusal_groups import group_by_cause
 
     refused: list[Refused] = [one for round_ in look.done for one in round_.refused]
     refused += look.live.refused if look.live else ()
-    remarks = (*means_remarks(look.done), *causes_of(refused), *metrics_remarks(look.done[-1:]))
+    remarks = (*means_remarks(look.done), *group_by_cause(refused), *metrics_remarks(look.done[-1:]))
     causes = [Text(str(cause), "dim") for cause in remarks]
     return Group(rounds_table(look, lines=lines), *causes, bar.get_renderable())
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts.quality import Verdict
 
 #: The most classes that get a line.
-MOST_CLASSES: Final = 10
+MAX_CLASSES: Final = 10
 
 
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
@@ -24,10 +24,10 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     summary, *others = verdict.sentences()
     console.note(summary)
     if by_class and verdict.quality is not None and len(verdict.quality.test.classes) > 1:
-        for name, counts in worst_first(verdict.quality.test)[:MOST_CLASSES]:
+        for name, counts in worst_first(verdict.quality.test)[:MAX_CLASSES]:
             console.note(f"  {name}: {counts_in_words(counts)}")
     if by_class and verdict.assessment is not None:
-        for name, own in [*verdict.assessment.classes.items()][:MOST_CLASSES]:
+        for name, own in [*verdict.assessment.classes.items()][:MAX_CLASSES]:
             console.note(
                 f"  {name}: finds {own.right:,} of {own.examples:,}; {counted(own.answers - own.right, 'wrong answer')}"
             )

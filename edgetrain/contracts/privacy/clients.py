@@ -8,7 +8,7 @@ from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.privacy.uses import DEFAULT_DELTA, ModelPrivacy
 
 ADAPTIVE: Final = "adaptive"
-MOST_CLIP_NORM: Final = 10_000.0
+MAX_CLIP_NORM: Final = 10_000.0
 #: Where noise is added: by `CloseRound` to a round's sum, or by each client to its own update.
 NoisePlace = Literal["server", "client"]
 
@@ -16,8 +16,8 @@ NoisePlace = Literal["server", "client"]
 def _clip_norm(given: Any) -> Any:
     """Check the value before pydantic does, whose message would list every type that the value may have."""
     is_number = isinstance(given, int | float) and not isinstance(given, bool)
-    if given != ADAPTIVE and not (is_number and 0 < given <= MOST_CLIP_NORM):
-        raise ValueError(f"expected a number above 0 and at most {MOST_CLIP_NORM:,.0f}, or {ADAPTIVE!r}")
+    if given != ADAPTIVE and not (is_number and 0 < given <= MAX_CLIP_NORM):
+        raise ValueError(f"expected a number above 0 and at most {MAX_CLIP_NORM:,.0f}, or {ADAPTIVE!r}")
     return given
 
 

@@ -5,14 +5,14 @@ from typing import Final, Self
 from pydantic import Field, model_validator
 
 from edgetrain.contracts.base import Contract, Identifier, optional
-from edgetrain.contracts.privacy.clients import MOST_CLIP_NORM
+from edgetrain.contracts.privacy.clients import MAX_CLIP_NORM
 from edgetrain.contracts.privacy.uses import DEFAULT_DELTA
 
-LEAST_EXAMPLE_NOISE: Final = 0.3
-MOST_EXAMPLE_NOISE: Final = 1000.0
-MOST_EXAMPLE_EPSILON: Final = 50
+MIN_EXAMPLE_NOISE: Final = 0.3
+MAX_EXAMPLE_NOISE: Final = 1000.0
+MAX_EXAMPLE_EPSILON: Final = 50
 #: The smallest budget that a new site gets. Below it, even the largest noise does not suffice for a usual run.
-LEAST_BUDGET: Final = 0.1
+MIN_BUDGET: Final = 0.1
 SAMPLING_RATE: Final = 0.1
 #: The smallest clip norm and sampling rate.
 SMALLEST: Final = 1e-6
@@ -22,11 +22,11 @@ class ExamplePrivacy(Contract):
     """DP-SGD at a client. With the number of steps, it determines what an update reveals about one example."""
 
     clip_norm: float = Field(
-        ge=SMALLEST, le=MOST_CLIP_NORM, description="An example's gradient is scaled down to this norm if it is longer."
+        ge=SMALLEST, le=MAX_CLIP_NORM, description="An example's gradient is scaled down to this norm if it is longer."
     )
     noise_multiplier: float = Field(
-        ge=LEAST_EXAMPLE_NOISE,
-        le=MOST_EXAMPLE_NOISE,
+        ge=MIN_EXAMPLE_NOISE,
+        le=MAX_EXAMPLE_NOISE,
         description="Standard deviation of the noise in each step's sum of gradients, as a multiple of the clip norm.",
     )
     sampling_rate: float = Field(
@@ -40,18 +40,18 @@ class ExamplePrivacySettings(Contract):
     epsilon: float | None = Field(
         default=None,
         gt=0,
-        le=MOST_EXAMPLE_EPSILON,
+        le=MAX_EXAMPLE_EPSILON,
         description="Maximum privacy loss per example over all rounds. Determines the noise.",
     )
     noise_multiplier: float | None = Field(
         default=None,
-        ge=LEAST_EXAMPLE_NOISE,
-        le=MOST_EXAMPLE_NOISE,
+        ge=MIN_EXAMPLE_NOISE,
+        le=MAX_EXAMPLE_NOISE,
         description="Standard deviation of each step's noise, as a multiple of the clip norm.",
     )
     delta: float = Field(default=DEFAULT_DELTA, gt=0, le=0.01)
     clip_norm: float = Field(
-        default=1.0, ge=SMALLEST, le=MOST_CLIP_NORM, description="Maximum norm of one example's gradient."
+        default=1.0, ge=SMALLEST, le=MAX_CLIP_NORM, description="Maximum norm of one example's gradient."
     )
     sampling_rate: float = Field(
         default=SAMPLING_RATE, ge=SMALLEST, le=1, description="Probability that an example is in a step's batch."

@@ -7,7 +7,7 @@ from pydantic import AwareDatetime, Field
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
 from edgetrain.contracts.devices import Account, WakeArn
-from edgetrain.contracts.privacy.examples import LEAST_BUDGET, MOST_EXAMPLE_EPSILON
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
 from edgetrain.contracts.privacy.masks import KeeperKey, Masks
 from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.sites.answers import SiteOutcome, SiteResult, SiteWork
@@ -48,7 +48,7 @@ class Invitation(Contract):
     tasks: Annotated[dict[Identifier, InvitedTask], Field(min_length=1)]
     mask_keeper: KeeperKey | None = Field(description="The public key of the deployment's mask keeper, if it has one.")
     epsilon: float | None = optional(
-        "The `max_example_epsilon` that the operator proposes.", ge=LEAST_BUDGET, le=MOST_EXAMPLE_EPSILON
+        "The `max_example_epsilon` that the operator proposes.", ge=MIN_BUDGET, le=MAX_EXAMPLE_EPSILON
     )
 
     @property

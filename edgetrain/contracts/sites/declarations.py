@@ -6,7 +6,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, optional
-from edgetrain.contracts.privacy.examples import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ExamplePrivacy
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_NOISE, MIN_EXAMPLE_NOISE, ExamplePrivacy
 from edgetrain.contracts.privacy.peers import PeerKey
 
 
@@ -26,8 +26,8 @@ class DeclaredTask(Contract):
     needs_keeper: bool = Field(default=False, description="Whether updates leave only with masks for the mask keeper.")
     metrics_noise: float | None = optional(
         "If it shares only metrics with noise: the standard deviation of the noise in each count.",
-        ge=LEAST_EXAMPLE_NOISE,
-        le=MOST_EXAMPLE_NOISE,
+        ge=MIN_EXAMPLE_NOISE,
+        le=MAX_EXAMPLE_NOISE,
     )
 
 

@@ -9,16 +9,16 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, optional
 
 #: Columns of a site, the words of a column, the characters of a name or a word, and the bytes of `SiteColumns` as JSON.
-MOST_COLUMNS: Final = 500
-MOST_WORDS: Final = 100
+MAX_COLUMNS: Final = 500
+MAX_WORDS: Final = 100
 LONGEST_WORD: Final = 200
-MOST_BYTES: Final = 65_536
-MOST_EDGES: Final = 100
+MAX_BYTES: Final = 65_536
+MAX_EDGES: Final = 100
 #: The counts with which a column's part of a tally begins: its values, its gaps, and those values that are numbers.
 COUNTS: Final = 3
 
 Word = Annotated[str, Field(min_length=1, max_length=LONGEST_WORD)]
-Words = Annotated[tuple[Word, ...], Field(max_length=MOST_WORDS)]
+Words = Annotated[tuple[Word, ...], Field(max_length=MAX_WORDS)]
 #: `codes` are a few different whole numbers. `other` are ids, free text or too many categories. `mixed`: the sites disagree.
 SiteKind = Literal["numbers", "codes", "words", "dates", "other", "empty"]
 ColumnKind = Literal[SiteKind, "mixed"]
@@ -48,7 +48,7 @@ class SiteColumn(Contract):
 class SiteColumns(Contract):
     """What a site says about its tables without a mask. A site with fewer than `min_group` rows has only empty columns."""
 
-    columns: tuple[SiteColumn, ...] = Field(max_length=MOST_COLUMNS)
+    columns: tuple[SiteColumn, ...] = Field(max_length=MAX_COLUMNS)
     min_group: int = Field(ge=1)
     has_header: bool = True
 
@@ -59,8 +59,8 @@ class SiteColumns(Contract):
 
     @model_validator(mode="after")
     def _is_small(self) -> Self:
-        if len(self.model_dump_json().encode()) > MOST_BYTES:
-            raise ValueError(f"the names and words are too long: expected at most {MOST_BYTES:,} bytes")
+        if len(self.model_dump_json().encode()) > MAX_BYTES:
+            raise ValueError(f"the names and words are too long: expected at most {MAX_BYTES:,} bytes")
         return self
 
 
@@ -74,7 +74,7 @@ class ColumnQuestion(Contract):
     name: Word
     sums: bool = False
     words: Words = ()
-    edges: tuple[float, ...] = Field(default=(), max_length=MOST_EDGES)
+    edges: tuple[float, ...] = Field(default=(), max_length=MAX_EDGES)
 
     @model_validator(mode="after")
     def _has_rising_edges(self) -> Self:
@@ -91,7 +91,7 @@ class ColumnQuestion(Contract):
 class TallyQuestion(Contract):
     """The layout of a tally of tables: the number of rows, then the part of each column. A site that lacks a column leaves zeros."""
 
-    columns: tuple[ColumnQuestion, ...] = Field(max_length=MOST_COLUMNS)
+    columns: tuple[ColumnQuestion, ...] = Field(max_length=MAX_COLUMNS)
 
     @model_validator(mode="after")
     def _fits_into_a_tally(self) -> Self:

@@ -13,13 +13,14 @@ import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.copies import Beginnings, copies_among
-from edgetrain.datasets.client_parts import Array, Examples, joined, parts_of
+from edgetrain.datasets.client_parts import Examples, joined, parts_of
 from edgetrain.datasets.owners import RENAMED, client_ids
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.splits import are_splits, is_held_out
 from edgetrain.datasets.train_test_split import HoldOut as HoldOut
 from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.examples import array_names, check_form, checked_inputs, read_arrays
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
 from edgetrain.text.folders import files_below

@@ -14,7 +14,7 @@ from typing import Any, ClassVar, Final
 from edgetrain import keys
 from edgetrain.datasets.arrays import leaf_text
 from edgetrain.datasets.arrays.leaf_samples import lists_of, read_samples
-from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_client
+from edgetrain.datasets.sources import MAX_EXAMPLES, ClientPart, ClientSource, checked_client
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
 from edgetrain.text.folders import files_in
@@ -47,7 +47,7 @@ class LeafSource(ClientSource):
 
     def __init__(self, task: Task, folder: Path) -> None:
         self._task = task
-        most = leaf_text.MOST_EXAMPLES if task.characters else MOST_EXAMPLES
+        most = leaf_text.MAX_EXAMPLES if task.characters else MAX_EXAMPLES
         self._files = [_look_at(path, folder, held_out, most) for path, held_out in _files(folder)]
         for held_out in HALVES.values():
             _check_once([file for file in self._files if file.held_out is held_out])

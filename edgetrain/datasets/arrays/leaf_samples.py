@@ -11,11 +11,10 @@ from edgetrain.datasets.arrays.leaf_text import has_text, read_next, read_texts
 from edgetrain.datasets.sources import checked_examples
 from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.examples import check_form
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import Task
 from edgetrain.text.classes import Classes
 from edgetrain.text.values import number_of
-
-Array = npt.NDArray[Any]
 
 
 def lists_of(where: str, data: Any) -> tuple[list[Any], list[Any]]:

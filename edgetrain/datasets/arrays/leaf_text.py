@@ -11,7 +11,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.text.characters import UNKNOWN, Alphabet
 
 #: A role's examples are in memory together: some 250 bytes each. The longest role of Shakespeare has some 60,000.
-MOST_EXAMPLES: Final = 200_000
+MAX_EXAMPLES: Final = 200_000
 
 
 def has_text(task: Task, values: list[Any]) -> bool:

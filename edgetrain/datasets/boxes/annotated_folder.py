@@ -16,10 +16,10 @@ from edgetrain.datasets.boxes.checks import BOX, Boxes, cut
 from edgetrain.datasets.boxes.classes import classes_among, own_classes
 from edgetrain.datasets.boxes.coco_file import Category
 from edgetrain.datasets.boxes.orientation import Frame, is_size_before_turn, upright_boxes, upright_size
-from edgetrain.datasets.boxes.picture_splits import NO_TRAINING, FoundPicture, check_clients, find_pictures
-from edgetrain.datasets.boxes.pictures import THREADS, AnnotatedPicture, PictureCollection
+from edgetrain.datasets.boxes.picture_splits import NO_TRAINING, FoundImage, check_clients, find_images
+from edgetrain.datasets.boxes.pictures import THREADS, AnnotatedImage, ImageCollection
 from edgetrain.datasets.boxes.subsets import Subset, joined
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 from edgetrain.detection.photographs import Header, read_header, scale
 from edgetrain.detection.pictures import UPPER_BITS, fitting
@@ -42,12 +42,12 @@ NO_AREA: Final = "Skipped boxes without area in their image"
 UPRIGHT: Final = "Images with an EXIF orientation, whose boxes are applied to the upright image"
 
 
-class AnnotatedFolder(PictureCollection):
+class AnnotatedFolder(ImageCollection):
     """The subsets that a format's reader found in `source`, with their images in `folder`. The constructor checks which of them exist.
 
     With `clients`, the images are spread evenly over that many clients, always in the same way. Otherwise an image's client is its
     `camera` (an extension of COCO), or the first folder that not all paths share; images with neither are spread. No client may have more
-    than `most_pictures`. `classes` are those of a task that defines its own; otherwise the categories are the classes. `left_out` has the
+    than `most_images`. `classes` are those of a task that defines its own; otherwise the categories are the classes. `left_out` has the
     reader's remarks.
     """
 
@@ -69,21 +69,21 @@ class AnnotatedFolder(PictureCollection):
         *,
         clients: int | None,
         classes: Sequence[str],
-        most_pictures: int = MOST_EXAMPLES,
+        most_images: int = MAX_EXAMPLES,
     ) -> None:
         self._folder, self._left_out, self._seen = folder, left_out, Remarks()
         try:
             if not any(len(subset.content.annotations) for subset in subsets):
                 raise DataFileInvalid(". ".join([self.no_boxes, *left_out.sentences()]))
             self.labels, annotations = self._classified(*joined(subsets), classes)
-            self._pictures, self._annotations = find_pictures(subsets, annotations, folder, clients, left_out)
+            self._pictures, self._annotations = find_images(subsets, annotations, folder, clients, left_out)
             if not len(self._annotations):
                 raise DataFileInvalid(f"the images in {folder} have no boxes. {'; '.join(left_out.sentences())}")
-            check_clients(self._pictures, most_pictures)
+            check_clients(self._pictures, most_images)
             self._check_boxes()
         except DataFileInvalid as error:
             raise DataFileInvalid(f"{source}: {error}") from error
-        splits = {picture.split for picture in self._pictures}
+        splits = {image.split for image in self._pictures}
         #: Whether the data set has its own test images.
         self.has_test = Split.TEST in splits
         self.has_validation = Split.VALIDATION in splits
@@ -102,8 +102,8 @@ class AnnotatedFolder(PictureCollection):
         annotated = hashlib.sha256(f"{self._frame.name} {self._from_label_studio}".encode())
         annotated.update(np.ascontiguousarray(self._annotations).view(np.uint8).data)
         listed = hashlib.sha256()
-        for picture in self._pictures:
-            listed.update(ascii(picture).encode())
+        for image in self._pictures:
+            listed.update(ascii(image).encode())
         return {
             "kind": self.kind,
             "annotations": annotated.hexdigest(),
@@ -114,21 +114,21 @@ class AnnotatedFolder(PictureCollection):
 
     def clients(self) -> Sequence[str]:
         """Return the clients in alphabetical order."""
-        return sorted({picture.client for picture in self._pictures})
+        return sorted({image.client for image in self._pictures})
 
-    def __iter__(self) -> Iterator[AnnotatedPicture]:
+    def __iter__(self) -> Iterator[AnnotatedImage]:
         """Yield the images, client by client, sorted by split and id. Images that are useless for training are left out.
 
         If this leaves a client without training images, its other images go to a neighbour in the list of clients.
         """
         self._seen = Remarks()
-        client, waiting = "", list[AnnotatedPicture]()
-        for picture in self._usable():
-            if not picture.held_out and not picture.validation:
-                client = picture.client
-            elif picture.client != client:
-                self._seen.add(NO_TRAINING, picture.client)
-            waiting.append(picture)
+        client, waiting = "", list[AnnotatedImage]()
+        for image in self._usable():
+            if not image.held_out and not image.validation:
+                client = image.client
+            elif image.client != client:
+                self._seen.add(NO_TRAINING, image.client)
+            waiting.append(image)
             if client:
                 yield from (one if one.client == client else replace(one, client=client) for one in waiting)
                 waiting.clear()
@@ -144,14 +144,14 @@ class AnnotatedFolder(PictureCollection):
 
     # --- reading ----------------------------------------------------------------------------------------------
 
-    def _usable(self) -> Iterator[AnnotatedPicture]:
+    def _usable(self) -> Iterator[AnnotatedImage]:
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="headers") as pool:
             for first in range(0, len(self._pictures), AT_ONCE):
-                pictures = self._pictures[first : first + AT_ONCE]
-                for place, header in enumerate(pool.map(self._header, pictures), first):
-                    picture = self._annotated(place, header)
-                    if picture is not None:
-                        yield picture
+                images = self._pictures[first : first + AT_ONCE]
+                for place, header in enumerate(pool.map(self._header, images), first):
+                    image = self._annotated(place, header)
+                    if image is not None:
+                        yield image
 
     def _classified(
         self, categories: Sequence[Category], annotations: Annotations, classes: Sequence[str]
@@ -166,9 +166,9 @@ class AnnotatedFolder(PictureCollection):
             annotations = annotations[known]
         return labels, annotations
 
-    def _header(self, picture: FoundPicture) -> Header | PictureInvalid:
+    def _header(self, image: FoundImage) -> Header | PictureInvalid:
         try:
-            return read_header((self._folder / picture.path).read_bytes())
+            return read_header((self._folder / image.path).read_bytes())
         except PictureInvalid as error:
             return error
         except OSError as error:
@@ -178,10 +178,10 @@ class AnnotatedFolder(PictureCollection):
         """Find out from some images whether sizes and boxes refer to the rotated image, and whether Label Studio wrote them."""
         turned, beyond = False, False
         for place in range(0, len(self._pictures), -(-len(self._pictures) // SAMPLE)):
-            picture, header = self._pictures[place], self._header(self._pictures[place])
-            if isinstance(header, Header) and is_size_before_turn((picture.width, picture.height), header):
+            image, header = self._pictures[place], self._header(self._pictures[place])
+            if isinstance(header, Header) and is_size_before_turn((image.width, image.height), header):
                 boxes, turned = self._annotations_of(place)["box"], True
-                ends = (boxes[:, :2] + boxes[:, 2:]) / (picture.width, picture.height)
+                ends = (boxes[:, :2] + boxes[:, 2:]) / (image.width, image.height)
                 beyond = beyond or bool((ends > 1 + BEYOND).any())
         if not turned:
             return False, Frame.UPRIGHT
@@ -191,56 +191,56 @@ class AnnotatedFolder(PictureCollection):
     def _annotations_of(self, place: int) -> Annotations:
         return self._annotations[self._ends[place] : self._ends[place + 1]]
 
-    def _annotated(self, place: int, header: Header | PictureInvalid) -> AnnotatedPicture | None:
+    def _annotated(self, place: int, header: Header | PictureInvalid) -> AnnotatedImage | None:
         """Return the upright image with its objects; None, with a remark, if it is useless for training."""
-        picture, annotations = self._pictures[place], self._annotations_of(place)
+        image, annotations = self._pictures[place], self._annotations_of(place)
         if isinstance(header, PictureInvalid):
-            self._seen.add(INVALID, f"{picture.path}: {header}")
+            self._seen.add(INVALID, f"{image.path}: {header}")
             return None
         size = upright_size(header)
-        recorded_size = (picture.width, picture.height) if picture.width and picture.height else size
+        recorded_size = (image.width, image.height) if image.width and image.height else size
         drawn = annotations["drawn"] & self._from_label_studio
         pixels = annotations["box"] * np.array(size * 2) if self.in_fractions else annotations["box"]
         if self.in_fractions and header.orientation != 1:
-            self._seen.add(UPRIGHT, picture.path)
+            self._seen.add(UPRIGHT, image.path)
         boxes = upright_boxes(pixels, recorded_size, header, self._frame, drawn)
         if boxes is None:
             self._seen.add(
-                OTHER_SHAPE, f"{picture.path}: {size[0]} x {size[1]}, not {recorded_size[0]} x {recorded_size[1]}"
+                OTHER_SHAPE, f"{image.path}: {size[0]} x {size[1]}, not {recorded_size[0]} x {recorded_size[1]}"
             )
             return None
         if is_size_before_turn(recorded_size, header):
-            self._seen.add(TURNED, picture.path)
+            self._seen.add(TURNED, image.path)
         if header.is_deep:
-            self._seen.add(UPPER_BITS, picture.path)
+            self._seen.add(UPPER_BITS, image.path)
         boxes = cut(boxes, *size)
-        path = self._folder / picture.path
+        path = self._folder / image.path
         read = path.read_bytes
         if header.is_large:
-            self._seen.add(SCALED, picture.path)
+            self._seen.add(SCALED, image.path)
             small = fitting(size, DETECTION_SIDE)
             boxes, size = boxes * (np.array(small * 2) / np.array(size * 2)), small
             read = partial(_scaled, path)
-        return AnnotatedPicture(
-            id=picture.id,
-            name=picture.name,
-            client=picture.client,
-            held_out=picture.split is Split.TEST if self.has_test else None,
+        return AnnotatedImage(
+            id=image.id,
+            name=image.name,
+            client=image.client,
+            held_out=image.split is Split.TEST if self.has_test else None,
             width=size[0],
             height=size[1],
-            boxes=self._boxes(picture, annotations, boxes),
-            where=f"{path} (image {picture.id})",
+            boxes=self._boxes(image, annotations, boxes),
+            where=f"{path} (image {image.id})",
             read=read,
-            validation=picture.split is Split.VALIDATION,
+            validation=image.split is Split.VALIDATION,
             file=path,
         )
 
-    def _boxes(self, picture: FoundPicture, annotations: Annotations, boxes: npt.NDArray[np.float64]) -> Boxes:
+    def _boxes(self, image: FoundImage, annotations: Annotations, boxes: npt.NDArray[np.float64]) -> Boxes:
         """Return the boxes that have an area."""
         has_area = (boxes[:, 2:] > 0).all(1)
         for remark, number in ((NO_AREA, ~has_area), (self.ignored, has_area & annotations["crowd"])):
             if number.any():
-                self._seen.add(remark, picture.path, int(number.sum()))
+                self._seen.add(remark, image.path, int(number.sum()))
         rows = np.empty(int(has_area.sum()), BOX)
         for ours, theirs in (("id", "id"), ("label", "category"), ("crowd", "crowd")):
             rows[ours] = annotations[theirs][has_area]

@@ -9,9 +9,9 @@ import numpy as np
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.checks import check_boxes
 from edgetrain.datasets.boxes.coco_file import EXPECTED, read_coco
-from edgetrain.datasets.boxes.coco_layout import annotation_files, folder_of_pictures
+from edgetrain.datasets.boxes.coco_layout import annotation_files, folder_of_images
 from edgetrain.datasets.boxes.subsets import Subset
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 from edgetrain.text.json_files import read_member
 from edgetrain.text.remarks import Remarks
@@ -31,27 +31,27 @@ class CocoFolder(AnnotatedFolder):
     def __init__(
         self,
         annotations: Path,
-        pictures: Path | None = None,
+        images: Path | None = None,
         clients: int | None = None,
         classes: Sequence[str] = (),
-        most_pictures: int = MOST_EXAMPLES,
+        most_images: int = MAX_EXAMPLES,
     ) -> None:
         remarks, subsets = Remarks(), []
         if annotations.is_dir():
-            folder, files = pictures or annotations, annotation_files(annotations, remarks)
+            folder, files = images or annotations, annotation_files(annotations, remarks)
             for split, file in files.items():
                 content = read_coco(file, remarks)
-                subsets.append(Subset(split, folder_of_pictures(file, split, content.images, folder), content))
+                subsets.append(Subset(split, folder_of_images(file, split, content.images, folder), content))
         else:
-            folder, files = pictures or annotations.parent, {Split.TRAINING: annotations}
+            folder, files = images or annotations.parent, {Split.TRAINING: annotations}
             subsets.append(Subset(Split.TRAINING, folder, read_coco(annotations, remarks)))
         self._file = files[min(files)]
         super().__init__(
-            annotations, folder, subsets, remarks, clients=clients, classes=classes, most_pictures=most_pictures
+            annotations, folder, subsets, remarks, clients=clients, classes=classes, most_images=most_images
         )
 
     def _check_boxes(self) -> None:
-        sizes = np.array([(picture.width, picture.height) for picture in self._pictures], np.float64)
+        sizes = np.array([(image.width, image.height) for image in self._pictures], np.float64)
         check_boxes(self._annotations["box"], sizes[self._annotations["image"]])
 
     def _is_from_label_studio(self) -> bool:

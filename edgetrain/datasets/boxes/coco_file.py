@@ -30,7 +30,7 @@ NO_BOX: Final = "Skipped annotations without a box"
 NO_IMAGE: Final = "Skipped annotations of images that the file does not list"
 
 #: Ids below this are stored as numbers.
-MOST_ID: Final = 2**63
+MAX_ID: Final = 2**63
 Key = int | str
 #: The position of each id. `None` has none.
 Places = Mapping[Key | None, int]
@@ -145,7 +145,7 @@ class _Reader:
                 self._remarks.add(NO_BOX, where)
             else:
                 annotated.add(row)
-                number = id_ if isinstance(id_, int) and 0 <= id_ < MOST_ID else -1
+                number = id_ if isinstance(id_, int) and 0 <= id_ < MAX_ID else -1
                 area = number_of(entry.get("area")) if entry.get("bbox") else None  # outlines have a different area
                 table.add(number, row, column, box, area or 0.0, crowd=crowd, drawn=bool(entry.get("segmentation")))
         self._refuse_moved(rows, annotated, unknown)
@@ -193,6 +193,6 @@ def _key(value: object) -> Key | None:
     if type(value) is int:
         return value
     whole = whole_of(value)
-    if whole is not None and abs(whole) < MOST_ID:
+    if whole is not None and abs(whole) < MAX_ID:
         return whole
     return value if isinstance(value, str) and value else None

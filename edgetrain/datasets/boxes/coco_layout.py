@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain.datasets.boxes.coco_file import Image
 from edgetrain.datasets.boxes.formats import COCO, format_of_file, refusal
-from edgetrain.datasets.boxes.picture_folder import TRIED, PictureFolder, path_of, shared_folder
+from edgetrain.datasets.boxes.picture_folder import TRIED, ImageFolder, path_of, shared_folder
 from edgetrain.datasets.splits import WORDS, FolderSplits, Split, split_of, words_of
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.folders import files_below, folders_in
@@ -48,13 +48,13 @@ def annotation_files(folder: Path, remarks: Remarks) -> dict[Split, Path]:
     return chosen
 
 
-def folder_of_pictures(file: Path, split: Split, images: Sequence[Image], top: Path) -> Path:
+def folder_of_images(file: Path, split: Split, images: Sequence[Image], top: Path) -> Path:
     """Return the folder, `top` or below, that has most of a sample of a file's images; `top` if none has any."""
     paths = [path_of(image.name) for image in images]
     shared, sample = shared_folder(paths), [path for path in paths[:: -(-len(paths) // TRIED)] if path]
 
     def count(folder: Path) -> int:
-        finder = PictureFolder(folder, shared)
+        finder = ImageFolder(folder, shared)
         return sum(finder.find(path) is not None for path in sample)
 
     bases = [folder for folder in file.parents if folder.is_relative_to(top)] or [top]

@@ -23,7 +23,7 @@ from edgetrain.text.values import number_of
 READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})
 PICTURES: Final = READABLE | {".bmp", ".gif", ".tif", ".tiff", ".webp", ".heic", ".avif"}
 #: Largest file of annotations or list of images.
-MOST_BYTES: Final = 256 * 2**20
+MAX_BYTES: Final = 256 * 2**20
 NOT_UNICODE: Final = "Files that are not UTF-8, read in a detected code page ({} sets it)"
 NO_SPLIT: Final = "Skipped images that are in none of the splits"
 
@@ -49,8 +49,8 @@ class TextFiles:
             DataFileInvalid: it cannot be read, or is too large.
         """
         try:
-            if file.stat().st_size > MOST_BYTES:
-                raise DataFileInvalid(f"{file} is too large for annotations: expected at most {MOST_BYTES >> 20} MB")
+            if file.stat().st_size > MAX_BYTES:
+                raise DataFileInvalid(f"{file} is too large for annotations: expected at most {MAX_BYTES >> 20} MB")
             return file.read_bytes()
         except OSError as error:
             raise DataFileInvalid(f"{file} cannot be read: {error.strerror or error}") from error
@@ -83,7 +83,7 @@ class TextFiles:
         return [line for line in lines if line and not line.startswith("#")]
 
 
-class LabelledPictures:
+class LabelledImages:
     """Collects images with their objects, and returns them as one subset for each split."""
 
     def __init__(self) -> None:
@@ -123,7 +123,7 @@ def absolute(path: Path) -> Path:
     return Path(os.path.normpath(path.absolute()))
 
 
-def is_picture(file: Path) -> bool:
+def is_image(file: Path) -> bool:
     """Return whether a file has the extension of an image."""
     return file.suffix.lower() in PICTURES
 

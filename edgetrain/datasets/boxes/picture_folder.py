@@ -36,7 +36,7 @@ def shared_folder(paths: Iterable[str]) -> str:
     return posixpath.commonpath(folders) if folders and "" not in folders else ""
 
 
-class PictureFolder:
+class ImageFolder:
     """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`, or correspond to it."""
 
     def __init__(self, folder: Path, shared: str) -> None:
@@ -107,7 +107,7 @@ class Places:
     """Folders in which a path may begin that was written for another machine or another working directory."""
 
     def __init__(self, folders: Iterable[Path]) -> None:
-        self._finders = {folder: PictureFolder(folder, "") for folder in folders}
+        self._finders = {folder: ImageFolder(folder, "") for folder in folders}
 
     def find(self, name: str) -> Path | None:
         """Return the file or folder that a path names, or None if it does not exist.

@@ -13,10 +13,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.boxes.annotations import Annotations, each_once
-from edgetrain.datasets.boxes.picture_folder import PictureFolder, path_of, shared_folder
+from edgetrain.datasets.boxes.picture_folder import ImageFolder, path_of, shared_folder
 from edgetrain.datasets.boxes.subsets import Subset
 from edgetrain.datasets.owners import client_ids, spread
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split, settle
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.remarks import Remarks
@@ -30,7 +30,7 @@ NO_TRAINING: Final = "Gave other clients the test and validation images of camer
 
 
 @dataclass(frozen=True, slots=True)
-class FoundPicture:
+class FoundImage:
     """An existing image: `path` is relative to the data set's folder, `size` in bytes, `width` and `height` as annotated (0: none)."""
 
     id: int
@@ -43,9 +43,9 @@ class FoundPicture:
     split: Split
 
 
-def find_pictures(
+def find_images(
     subsets: Sequence[Subset], annotations: Annotations, folder: Path, clients: int | None, remarks: Remarks
-) -> tuple[list[FoundPicture], Annotations]:
+) -> tuple[list[FoundImage], Annotations]:
     """Return the images that exist, client by client and split by split, and their objects: `image` is then the image's position.
 
     `annotations` are those of all subsets (`joined`). With `clients`, images are spread over that many clients, whoever owns them.
@@ -55,7 +55,7 @@ def find_pictures(
     """
     sizes = [len(subset.content.images) for subset in subsets]
     with_boxes = set(np.unique(np.repeat([subset.split for subset in subsets], sizes)[annotations["image"]]).tolist())
-    found: list[FoundPicture] = []
+    found: list[FoundImage] = []
     rows: list[int] = []
     for subset, size in zip(subsets, sizes, strict=True):
         if subset.split in with_boxes:
@@ -65,8 +65,8 @@ def find_pictures(
         else:
             remarks.state(NO_BOXES.format(split=subset.split))
             rows += [-1] * size
-    if len({picture.id for picture in found}) < len(found):
-        found = [replace(picture, id=number) for number, picture in enumerate(found, 1)]
+    if len({image.id for image in found}) < len(found):
+        found = [replace(image, id=number) for number, image in enumerate(found, 1)]
     splits = settle([one.split for one in found], _contents(found, folder), [one.path for one in found], remarks)
     used = {place: replace(found[place], split=split) for place, split in enumerate(splits) if split is not None}
     for place, client in zip(list(used), _owners(list(used.values()), clients, remarks), strict=True):
@@ -79,22 +79,22 @@ def find_pictures(
     return [used[place] for place in order], once
 
 
-def check_clients(pictures: Sequence[FoundPicture], most: int = MOST_EXAMPLES) -> None:
+def check_clients(images: Sequence[FoundImage], most: int = MAX_EXAMPLES) -> None:
     """Check that no client has too many images.
 
     Raises:
         DataFileInvalid: one has; the message says how many clients are needed.
     """
-    client, count = Counter(picture.client for picture in pictures).most_common(1)[0]
+    client, count = Counter(image.client for image in images).most_common(1)[0]
     if count > most:
-        enough = -(-len(pictures) // most)
+        enough = -(-len(images) // most)
         raise DataFileInvalid(
             f"client {client} has {count:,} images: expected at most {most:,}; split them with --clients {enough} or more"
         )
 
 
 def _add_existing(
-    subset: Subset, folder: Path, found: list[FoundPicture], remarks: Remarks, *, one_of_several: bool
+    subset: Subset, folder: Path, found: list[FoundImage], remarks: Remarks, *, one_of_several: bool
 ) -> list[int]:
     """Append a subset's existing images to `found`, each with its camera or folder as `client`. Return each image's position (-1: none).
 
@@ -102,7 +102,7 @@ def _add_existing(
     """
     images = subset.content.images
     paths = [path_of(image.name) for image in images]
-    finder = PictureFolder(subset.folder, shared_folder(paths))
+    finder = ImageFolder(subset.folder, shared_folder(paths))
     below = _relative(subset.folder, folder)
     places: dict[tuple[str, str], int] = {}
     rows = []
@@ -116,7 +116,7 @@ def _add_existing(
         if rows[-1] == len(found):
             whole, owner = posixpath.join(below, file[0]), image.camera or finder.folder_of(file[0])
             name = whole if one_of_several else image.name
-            found.append(FoundPicture(image.id, name, whole, file[1], owner, image.width, image.height, subset.split))
+            found.append(FoundImage(image.id, name, whole, file[1], owner, image.width, image.height, subset.split))
     if not places:
         other = finder.elsewhere(paths)
         advice = f"some are in {other}" if other else "expected the folder that their paths are relative to"
@@ -133,10 +133,10 @@ def _relative(path: Path, folder: Path) -> str:
     return "" if way == "." else way
 
 
-def _contents(pictures: Sequence[FoundPicture], folder: Path) -> list[Hashable]:
+def _contents(images: Sequence[FoundImage], folder: Path) -> list[Hashable]:
     """Return values that are equal for images of different splits with the same bytes. Only files of equal size are read."""
-    splits = Counter(size for size, _ in {(picture.size, picture.split) for picture in pictures})
-    return [_digest(folder / picture.path) if splits[picture.size] > 1 else picture.path for picture in pictures]
+    splits = Counter(size for size, _ in {(image.size, image.split) for image in images})
+    return [_digest(folder / image.path) if splits[image.size] > 1 else image.path for image in images]
 
 
 def _digest(path: Path) -> Hashable:
@@ -147,24 +147,24 @@ def _digest(path: Path) -> Hashable:
         return path
 
 
-def _owners(pictures: Sequence[FoundPicture], clients: int | None, remarks: Remarks) -> list[str]:
+def _owners(images: Sequence[FoundImage], clients: int | None, remarks: Remarks) -> list[str]:
     """Return the client of each image; `client` is its camera or folder so far, or empty. Every client has training images."""
-    training = [picture for picture in pictures if picture.split is Split.TRAINING]
+    training = [image for image in images if image.split is Split.TRAINING]
     if clients is not None:
-        _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(pictures))
+        _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(images))
     called = client_ids((one.client for one in training if one.client), remarks) if clients is None else {}
-    owners = [called.get(picture.client, "") for picture in pictures]
+    owners = [called.get(image.client, "") for image in images]
     nobodys: dict[Split, list[int]] = {split: [] for split in Split}
-    for place in sorted(range(len(pictures)), key=lambda place: pictures[place].id):
-        picture = pictures[place]
-        if not picture.client and picture.split is not Split.TRAINING:  # a split may have only one camera's folder
-            owners[place] = called.get(posixpath.basename(posixpath.dirname(picture.path)), "")
+    for place in sorted(range(len(images)), key=lambda place: images[place].id):
+        image = images[place]
+        if not image.client and image.split is not Split.TRAINING:  # a split may have only one camera's folder
+            owners[place] = called.get(posixpath.basename(posixpath.dirname(image.path)), "")
         if not owners[place]:
-            nobodys[picture.split].append(place)
-            if picture.client and clients is None:
-                remarks.add(NO_TRAINING, picture.client)
+            nobodys[image.split].append(place)
+            if image.client and clients is None:
+                remarks.add(NO_TRAINING, image.client)
     spare = len(nobodys[Split.TRAINING])
-    enough = max(CLIENTS, -(-sum(map(len, nobodys.values())) // MOST_EXAMPLES))
+    enough = max(CLIENTS, -(-sum(map(len, nobodys.values())) // MAX_EXAMPLES))
     count = clients or max(1, min(enough, spare // 2))
     names = [f"client-{number:03d}" for number in range(count)] if spare else sorted(called.values())
     for places in nobodys.values():
@@ -173,20 +173,20 @@ def _owners(pictures: Sequence[FoundPicture], clients: int | None, remarks: Rema
     return owners
 
 
-def _check_enough(clients: int, pictures: int, *, draws_tests: bool) -> None:
-    if draws_tests and 2 * clients > pictures:
+def _check_enough(clients: int, images: int, *, draws_tests: bool) -> None:
+    if draws_tests and 2 * clients > images:
         raise DataFileInvalid(
-            f"{clients} clients are too many for {pictures} images: expected at least two images per client, one of them for the test set"
+            f"{clients} clients are too many for {images} images: expected at least two images per client, one of them for the test set"
         )
-    if clients > pictures:
+    if clients > images:
         raise DataFileInvalid(
-            f"{clients} clients are too many for {pictures} training images: expected at least one per client"
+            f"{clients} clients are too many for {images} training images: expected at least one per client"
         )
 
 
-def _moved(annotations: Annotations, rows: npt.NDArray[np.int32], order: Sequence[int], pictures: int) -> Annotations:
+def _moved(annotations: Annotations, rows: npt.NDArray[np.int32], order: Sequence[int], images: int) -> Annotations:
     """Sort objects by their images' positions, and leave out those without an image."""
-    places = np.full(pictures + 1, -1, np.int32)
+    places = np.full(images + 1, -1, np.int32)
     places[list(order)] = np.arange(len(order))
     image = places[rows[annotations["image"]]]
     wanted = np.argsort(image, kind="stable")[np.count_nonzero(image < 0) :]

@@ -44,7 +44,7 @@ THUMBNAILS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
-class AnnotatedPicture:
+class AnnotatedImage:
     """An image with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes.
 
     `held_out` says whether it is a test image; None leaves that to the import. `validation` marks an image of the set's own validation
@@ -64,10 +64,10 @@ class AnnotatedPicture:
     file: Path | None = None
 
 
-Pictures = list[AnnotatedPicture]
+Pictures = list[AnnotatedImage]
 
 
-class PictureCollection(ABC):
+class ImageCollection(ABC):
     """The images of one data set, grouped by client."""
 
     kind: ClassVar[str]
@@ -93,7 +93,7 @@ class PictureCollection(ABC):
         """Return the clients, in the order in which their images are yielded."""
 
     @abstractmethod
-    def __iter__(self) -> Iterator[AnnotatedPicture]:
+    def __iter__(self) -> Iterator[AnnotatedImage]:
         """Yield the images.
 
         Raises:
@@ -113,7 +113,7 @@ class PictureSource(ClientSource):
     def __init__(
         self,
         task: Task,
-        collection: PictureCollection,
+        collection: ImageCollection,
         hold_out: HoldOut,
         *,
         is_whole: bool = False,
@@ -159,25 +159,23 @@ class PictureSource(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Images are decoded when a part's `x` is read."""
         remarks, most = Remarks(), self._task.y[0].shape[0]
-        has_pictures, (height, width) = False, self._task.x.shape[:2]
-        for client, pictures, (training, validation, test) in self._by_client():
-            has_pictures = True
-            for picture in pictures:
-                if len(picture.boxes) > most:
-                    remarks.add(BEYOND.format(most=most), picture.name, len(picture.boxes) - most)
+        has_images, (height, width) = False, self._task.x.shape[:2]
+        for client, images, (training, validation, test) in self._by_client():
+            has_images = True
+            for image in images:
+                if len(image.boxes) > most:
+                    remarks.add(BEYOND.format(most=most), image.name, len(image.boxes) - most)
                 if tiny := sum(
-                    box.width * width < picture.width or box.height * height < picture.height for box in picture.boxes
+                    box.width * width < image.width or box.height * height < image.height for box in image.boxes
                 ):
-                    remarks.add(BELOW_A_PIXEL.format(width=width, height=height), picture.name, tiny)
+                    remarks.add(BELOW_A_PIXEL.format(width=width, height=height), image.name, tiny)
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
-                objects = np.stack(
-                    [objects_of(picture.boxes, picture.width, picture.height, most) for picture in chosen]
-                )
+                objects = np.stack([objects_of(image.boxes, image.width, image.height, most) for image in chosen])
                 scaled = _Resized(chosen, self._task.x.shape, self._pool, self._decoded)
                 yield ClientPart(client, chosen is test, scaled, objects, _Files(chosen), chosen is validation)
         self.notes = [*self._collection.notes, *remarks.sentences()]
-        if not has_pictures:
+        if not has_images:
             raise DataFileInvalid(f"no image is usable for training. {'; '.join(self.notes)}")
 
     def _choice(self) -> ModelChoice | None:
@@ -194,7 +192,7 @@ class PictureSource(ClientSource):
     @cached_property
     def _survey(self) -> Survey | None:
         """Measure a sample of the training images with objects. It depends on their names, and not on their order."""
-        training = (picture for _, _, parts in self._by_client() for picture in parts[0] if len(picture.boxes))
+        training = (image for _, _, parts in self._by_client() for image in parts[0] if len(image.boxes))
         sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
         areas = [
             box.width * box.height / (one.width * one.height) for one in sample for box in one.boxes if not box.crowd
@@ -208,10 +206,10 @@ class PictureSource(ClientSource):
         """Yield each client with all its images, and with its training, validation and test images."""
         trained = 0
         for client, group in groupby(self._collection, key=lambda picture: self._owner or picture.client):
-            pictures = list(group)
-            training, validation, test = self._divided(client, pictures, trained)
+            images = list(group)
+            training, validation, test = self._divided(client, images, trained)
             trained += len(training) + len(validation)
-            yield client, pictures, (training, validation, test)
+            yield client, images, (training, validation, test)
 
     @property
     def _validation_share(self) -> float:
@@ -220,25 +218,25 @@ class PictureSource(ClientSource):
         )
 
     def _divided(
-        self, client: str, pictures: Sequence[AnnotatedPicture], before: int
+        self, client: str, images: Sequence[AnnotatedImage], before: int
     ) -> tuple[Pictures, Pictures, Pictures]:
         """Return a client's training, validation and test images. Earlier clients had `before` images of the first two kinds.
 
         The validation images are counted over all clients, so that many small clients together give only the task's share.
         """
-        drawn = self._hold_out.among(client, len(pictures), (picture.read() for picture in pictures)).tolist()
+        drawn = self._hold_out.among(client, len(images), (image.read() for image in images)).tolist()
         training, validation, test = Pictures(), Pictures(), Pictures()
-        for picture, drew in zip(pictures, drawn, strict=True):
-            is_test = drew if picture.held_out is None else picture.held_out
-            (validation if picture.validation else test if is_test else training).append(picture)
-        files = (picture.read() for picture in training)
+        for image, drew in zip(images, drawn, strict=True):
+            is_test = drew if image.held_out is None else image.held_out
+            (validation if image.validation else test if is_test else training).append(image)
+        files = (image.read() for image in training)
         chosen = self._hold_out.for_validation(client, len(training), files, self._validation_share, before)
         validation += [training[place] for place in sorted(chosen)]
-        return [picture for place, picture in enumerate(training) if place not in chosen], validation, test
+        return [image for place, image in enumerate(training) if place not in chosen], validation, test
 
     def _check_size(self, client: str, pictures: int) -> None:
         """Refuse a client whose scaled images do not fit into a function's memory."""
-        most = limits.CLIENT_PICTURES_BYTES // self._task.x.size
+        most = limits.CLIENT_IMAGES_BYTES // self._task.x.size
         if pictures > most and not self._is_whole and self._owner is None:
             raise DataFileInvalid(
                 f"client {client} has {pictures:,} training images: expected at most {most:,} for this model; "
@@ -248,7 +246,7 @@ class PictureSource(ClientSource):
 
 def annotated_source(
     task: Task,
-    read: Callable[[tuple[str, ...]], PictureCollection],
+    read: Callable[[tuple[str, ...]], ImageCollection],
     hold_out: HoldOut,
     classes: tuple[str, ...],
     *,
@@ -276,13 +274,13 @@ class _Resized:
 
     def __init__(
         self,
-        pictures: Sequence[AnnotatedPicture],
+        images: Sequence[AnnotatedImage],
         shape: Sequence[int],
         pool: ThreadPoolExecutor,
         decoded: Decoded | None,
     ) -> None:
-        self._pictures, self._pool, self._decoded = pictures, pool, decoded
-        self.shape = (len(pictures), *shape)
+        self._pictures, self._pool, self._decoded = images, pool, decoded
+        self.shape = (len(images), *shape)
 
     def __len__(self) -> int:
         return len(self._pictures)
@@ -293,24 +291,24 @@ class _Resized:
         list(self._pool.map(self._fill, chosen, scaled))
         return scaled
 
-    def _fill(self, picture: AnnotatedPicture, row: npt.NDArray[np.uint8]) -> None:
+    def _fill(self, image: AnnotatedImage, row: npt.NDArray[np.uint8]) -> None:
         def place(resized: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
             row[...] = resized
             return row  # so that a kept image takes no more memory
 
-        if self._decoded is None or picture.file is None:
-            place(self._read(picture))
+        if self._decoded is None or image.file is None:
+            place(self._read(image))
         else:
-            self._decoded.get(picture.file, row.shape, lambda: self._read(picture), place)
+            self._decoded.get(image.file, row.shape, lambda: self._read(image), place)
 
-    def _read(self, picture: AnnotatedPicture) -> npt.NDArray[np.uint8]:
+    def _read(self, image: AnnotatedImage) -> npt.NDArray[np.uint8]:
         try:
-            read = read_picture(picture.read())
+            read = read_picture(image.read())
         except PictureInvalid as error:
-            raise DataFileInvalid(f"{picture.where}: {error}") from error
-        if (read.width, read.height) != (picture.width, picture.height):
+            raise DataFileInvalid(f"{image.where}: {error}") from error
+        if (read.width, read.height) != (image.width, image.height):
             raise DataFileInvalid(
-                f"{picture.where} has {read.width} x {read.height} pixels upright: expected {picture.width} x {picture.height}"
+                f"{image.where} has {read.width} x {read.height} pixels upright: expected {image.width} x {image.height}"
             )
         return resize(read.rgb, *self.shape[1:3])
 
@@ -318,8 +316,8 @@ class _Resized:
 class _Files(Sequence[PictureFile]):
     """Images in COCO's format, each created on access."""
 
-    def __init__(self, pictures: Sequence[AnnotatedPicture]) -> None:
-        self._pictures = pictures
+    def __init__(self, images: Sequence[AnnotatedImage]) -> None:
+        self._pictures = images
 
     def __len__(self) -> int:
         return len(self._pictures)
@@ -332,23 +330,23 @@ class _Files(Sequence[PictureFile]):
         return _Files(self._pictures[place]) if isinstance(place, slice) else _file_of(self._pictures[place])
 
 
-def _file_of(picture: AnnotatedPicture) -> PictureFile:
+def _file_of(image: AnnotatedImage) -> PictureFile:
     entry = {
-        "id": picture.id,
-        "file_name": picture.name,
-        "width": picture.width,
-        "height": picture.height,
-        "camera": picture.client,
+        "id": image.id,
+        "file_name": image.name,
+        "width": image.width,
+        "height": image.height,
+        "camera": image.client,
     }
     objects = tuple(
         {
             "id": box.id,
-            "image_id": picture.id,
+            "image_id": image.id,
             "category_id": box.label + 1,
             "bbox": [box.xmin, box.ymin, box.width, box.height],
             "area": box.width * box.height,
             "iscrowd": int(box.crowd),
         }
-        for box in picture.boxes
+        for box in image.boxes
     )
-    return PictureFile(entry, objects, picture.read)
+    return PictureFile(entry, objects, image.read)

@@ -6,16 +6,16 @@ from typing import ClassVar, Final
 
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.formats import VOC, refusal
-from edgetrain.datasets.boxes.label_files import NO_SPLIT, LabelledPictures, TextFiles, absolute
+from edgetrain.datasets.boxes.label_files import NO_SPLIT, LabelledImages, TextFiles, absolute
 from edgetrain.datasets.boxes.voc_file import VocFile, read_voc
-from edgetrain.datasets.boxes.voc_layout import pictures_of, splits_of
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.boxes.voc_layout import images_of, splits_of
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.folders import files_below
 from edgetrain.text.names import plain
 
 OTHER_XML: Final = "Skipped XML files that are not in Pascal VOC format"
-NO_PICTURE: Final = "Skipped XML files whose image is missing or has another XML file"
+NO_IMAGE: Final = "Skipped XML files whose image is missing or has another XML file"
 SPELLING: Final = "Objects whose class has another spelling elsewhere"
 
 
@@ -35,30 +35,30 @@ class VocFolder(AnnotatedFolder):
         clients: int | None = None,
         classes: Sequence[str] = (),
         encoding: str | None = None,
-        most_pictures: int = MOST_EXAMPLES,
+        most_images: int = MAX_EXAMPLES,
     ) -> None:
         texts = TextFiles(absolute(folder), encoding, classes)
         files = list(files_below(texts.folder)) if folder.is_dir() else []
         read = _read_all(files, texts)
         if not read:
             raise refusal(folder, VOC, "has no Pascal VOC files: expected a folder with an XML file for each image")
-        pictures = pictures_of({file: content.filename for file, content in read.items()}, files, texts)
-        if not pictures:
+        images = images_of({file: content.filename for file, content in read.items()}, files, texts)
+        if not images:
             raise DataFileInvalid(
                 f"{folder} contains none of the images of its {len(read):,} XML files: expected the folder that has both, such as the "
                 "one above Annotations and JPEGImages"
             )
-        splits, labelled = splits_of(pictures, files, texts), LabelledPictures()
+        splits, labelled = splits_of(images, files, texts), LabelledImages()
         for file, content in read.items():
-            if file not in pictures:
-                texts.remark(NO_PICTURE, file)
+            if file not in images:
+                texts.remark(NO_IMAGE, file)
             elif not splits[file]:
-                texts.remark(NO_SPLIT, pictures[file])
+                texts.remark(NO_SPLIT, images[file])
             for split in splits.get(file, ()):
-                labelled.add(split, pictures[file], content.size, content.objects)
+                labelled.add(split, images[file], content.size, content.objects)
         subsets = labelled.subsets(sorted(labelled.names, key=plain))
         super().__init__(
-            folder, texts.folder, subsets, texts.remarks, clients=clients, classes=classes, most_pictures=most_pictures
+            folder, texts.folder, subsets, texts.remarks, clients=clients, classes=classes, most_images=most_images
         )
 
     def _check_boxes(self) -> None:

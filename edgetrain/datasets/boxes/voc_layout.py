@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.datasets.boxes.coco_layout import PICTURES
-from edgetrain.datasets.boxes.label_files import READABLE, TextFiles, is_picture, split_listed_in
+from edgetrain.datasets.boxes.label_files import READABLE, TextFiles, is_image, split_listed_in
 from edgetrain.datasets.boxes.picture_folder import path_of
 from edgetrain.datasets.splits import FolderSplits, Split, words_of
 from edgetrain.errors import DataFileInvalid
@@ -37,7 +37,7 @@ NOT_ANNOTATED: Final = "Skipped images without an XML file"
 NOT_THERE: Final = "Skipped entries of the splits' lists without an XML file"
 
 
-def pictures_of(filenames: Mapping[Path, str], files: Sequence[Path], texts: TextFiles) -> dict[Path, Path]:
+def images_of(filenames: Mapping[Path, str], files: Sequence[Path], texts: TextFiles) -> dict[Path, Path]:
     """Return the image of each XML file that has one among `files`; `filenames` are what the XML files call their images.
 
     It has the XML file's own name, or else that in `filenames`. It is in the corresponding folder (`train/images` for `train/labels`), or
@@ -49,64 +49,64 @@ def pictures_of(filenames: Mapping[Path, str], files: Sequence[Path], texts: Tex
     words = cache(lambda folder: tuple(words_of(str(folder.relative_to(texts.folder)))))
     place = cache(lambda folder: tuple(word for word in words(folder) if word not in KINDS))
     split = cache(FolderSplits(texts.folder).of)
-    pictures = [file for file in files if is_picture(file)]
+    images = [file for file in files if is_image(file)]
     masks = {
-        one for one in pictures if MASKS.intersection(words(one.parent)) and one.with_suffix(".xml") not in filenames
+        one for one in images if MASKS.intersection(words(one.parent)) and one.with_suffix(".xml") not in filenames
     }
-    photographs = {plain(one.stem) for one in pictures if one not in masks}
-    pictures = [one for one in pictures if one not in masks or plain(one.stem) not in photographs]
-    stems = {plain(picture.stem) for picture in pictures}
+    photographs = {plain(one.stem) for one in images if one not in masks}
+    images = [one for one in images if one not in masks or plain(one.stem) not in photographs]
+    stems = {plain(image.stem) for image in images}
     owners: dict[Path, Path] = {}
     for anywhere, by_filename in product((False, True), repeat=2):
         done, named = set(owners.values()), defaultdict[tuple[object, str], list[Path]](list)
-        for picture in pictures:
-            if picture not in owners:
-                named[anywhere or place(picture.parent), plain(picture.stem)].append(picture)
+        for image in images:
+            if image not in owners:
+                named[anywhere or place(image.parent), plain(image.stem)].append(image)
         for file in (file for file in filenames if file not in done):
             stem, written = _stem(file.stem), _stem(filenames[file])
             fitting = [
-                picture
-                for picture in named.get((anywhere or place(file.parent), written if by_filename else stem), ())
-                if split(picture.parent) is None or split(file.parent) in (None, split(picture.parent))
+                image
+                for image in named.get((anywhere or place(file.parent), written if by_filename else stem), ())
+                if split(image.parent) is None or split(file.parent) in (None, split(image.parent))
             ]
             if fitting:
                 _claim(owners, _only(file, filenames[file], fitting), file)
                 if not by_filename and written != stem and written in stems:
                     texts.remark(OTHER_NAME, file)
-    for picture in pictures:
-        if picture not in owners:
-            texts.remark(NOT_ANNOTATED, picture)
-    return {file: picture for picture, file in owners.items()}
+    for image in images:
+        if image not in owners:
+            texts.remark(NOT_ANNOTATED, image)
+    return {file: image for image, file in owners.items()}
 
 
-def splits_of(pictures: Mapping[Path, Path], files: Sequence[Path], texts: TextFiles) -> dict[Path, list[Split]]:
-    """Return the splits of each XML file in `pictures`: by lists such as `ImageSets/Main/train.txt`, or else by the names of folders.
+def splits_of(images: Mapping[Path, Path], files: Sequence[Path], texts: TextFiles) -> dict[Path, list[Split]]:
+    """Return the splits of each XML file in `images`: by lists such as `ImageSets/Main/train.txt`, or else by the names of folders.
 
     A list is for the files below the folder that has it, or that has its `ImageSets`. Without a training split, the rest is for training.
     """
     lists: dict[Path, list[Path]] = defaultdict(list)
     for file in files:
-        if split_listed_in(file) is not None and file.with_suffix(".xml") not in pictures:
+        if split_listed_in(file) is not None and file.with_suffix(".xml") not in images:
             lists[_scope(file.parent, texts.folder)].append(file)
     splits: dict[Path, list[Split]] = {}
     for scope, own in lists.items():
-        below = {file: picture for file, picture in pictures.items() if file.is_relative_to(scope)}
+        below = {file: image for file, image in images.items() if file.is_relative_to(scope)}
         if below:
             splits |= _listed(own, below, texts)
     folders = FolderSplits(texts.folder)
-    for file, picture in pictures.items():
+    for file, image in images.items():
         if file not in splits:
-            splits[file] = [split for one in (file, picture) if (split := folders.of(one.parent)) is not None][:1]
+            splits[file] = [split for one in (file, image) if (split := folders.of(one.parent)) is not None][:1]
     if any(Split.TRAINING in own for own in splits.values()):
         return splits
     return {file: own or [Split.TRAINING] for file, own in splits.items()}
 
 
-def _listed(lists: Iterable[Path], pictures: Mapping[Path, Path], texts: TextFiles) -> dict[Path, list[Split]]:
+def _listed(lists: Iterable[Path], images: Mapping[Path, Path], texts: TextFiles) -> dict[Path, list[Split]]:
     """Return the splits of the XML files that the lists name. `trainval` adds what neither `train` nor `val` has."""
     named: dict[str, dict[Path, None]] = defaultdict(dict)
-    for file, picture in pictures.items():
-        for path in (file, picture):
+    for file, image in images.items():
+        for path in (file, image):
             named[plain(path.stem)][file] = named[plain(f"{path.parent.name}/{path.stem}")][file] = None
     splits: dict[Path, list[Split]] = defaultdict(list)
     for list_ in sorted(lists, key=_is_trainval):
@@ -137,21 +137,19 @@ def _stem(name: str, parts: int = 1) -> str:
     """Return the last parts of a path without the extension of an image or XML file, for comparison."""
     path = "/".join(path_of(name).split("/")[-parts:])
     stem, ending = posixpath.splitext(path)
-    return plain(stem if ending.lower() == ".xml" or is_picture(Path(path)) else path)
+    return plain(stem if ending.lower() == ".xml" or is_image(Path(path)) else path)
 
 
-def _claim(owners: dict[Path, Path], picture: Path, file: Path) -> None:
-    if owners.setdefault(picture, file) != file:
-        raise DataFileInvalid(
-            f"{owners[picture]} and {file} are both for {picture}: expected one XML file for each image"
-        )
+def _claim(owners: dict[Path, Path], image: Path, file: Path) -> None:
+    if owners.setdefault(image, file) != file:
+        raise DataFileInvalid(f"{owners[image]} and {file} are both for {image}: expected one XML file for each image")
 
 
-def _only(file: Path, filename: str, pictures: list[Path]) -> Path:
+def _only(file: Path, filename: str, images: list[Path]) -> Path:
     name = plain(posixpath.basename(path_of(filename)))
-    pictures = [picture for picture in pictures if picture.parent == file.parent] or pictures
-    pictures = [picture for picture in pictures if picture.suffix.lower() in READABLE] or pictures
-    pictures = [picture for picture in pictures if plain(picture.name) == name] or pictures
-    if len(pictures) > 1:
-        raise DataFileInvalid(f"{file} may be for {pictures[0]} or for {pictures[1]}: expected only one of them")
-    return pictures[0]
+    images = [image for image in images if image.parent == file.parent] or images
+    images = [image for image in images if image.suffix.lower() in READABLE] or images
+    images = [image for image in images if plain(image.name) == name] or images
+    if len(images) > 1:
+        raise DataFileInvalid(f"{file} may be for {images[0]} or for {images[1]}: expected only one of them")
+    return images[0]

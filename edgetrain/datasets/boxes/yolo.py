@@ -6,17 +6,17 @@ from typing import ClassVar, Final
 
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.formats import YOLO, other_format
-from edgetrain.datasets.boxes.label_files import LabelledPictures, TextFiles, absolute, split_listed_in
+from edgetrain.datasets.boxes.label_files import LabelledImages, TextFiles, absolute, split_listed_in
 from edgetrain.datasets.boxes.yolo_config import find_config, read_config
 from edgetrain.datasets.boxes.yolo_labels import read_labels
 from edgetrain.datasets.boxes.yolo_layout import LabelFiles, find_splits
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.folders import files_below
 
 BACKGROUND: Final = "Images without a label file, which count as images without objects"
-NO_PICTURE: Final = "Skipped label files that belong to no imported image"
+NO_IMAGE: Final = "Skipped label files that belong to no imported image"
 
 
 class YoloFolder(AnnotatedFolder):
@@ -36,7 +36,7 @@ class YoloFolder(AnnotatedFolder):
         clients: int | None = None,
         classes: Sequence[str] = (),
         encoding: str | None = None,
-        most_pictures: int = MOST_EXAMPLES,
+        most_images: int = MAX_EXAMPLES,
         *,
         has_owner: bool = False,
     ) -> None:
@@ -45,23 +45,23 @@ class YoloFolder(AnnotatedFolder):
         # A description may be in a large folder that has little to do with its data.
         files = [] if described and Split.TRAINING in described.splits else list(files_below(texts.folder))
         config = described or find_config(path, files, texts, classes if has_owner else ())
-        labels, labelled = LabelFiles(), LabelledPictures()
+        labels, labelled = LabelFiles(), LabelledImages()
         splits = find_splits(config, files, labels, texts)
-        if not any(labels.of(picture) for pictures in splits.values() for picture in pictures):
+        if not any(labels.of(image) for images in splits.values() for image in images):
             raise DataFileInvalid(
                 other_format(texts.folder, YOLO)
                 or f"{path} has no image with a label file: expected NAME.txt next to NAME.jpg, or in labels/ next to images/"
             )
-        for split, pictures in splits.items():
-            for picture in pictures:
-                file = labels.of(picture)
+        for split, images in splits.items():
+            for image in images:
+                file = labels.of(image)
                 if file is None:
-                    texts.remark(BACKGROUND, picture)
-                labelled.add(split, picture, (0, 0), () if file is None else read_labels(file, config, texts))
+                    texts.remark(BACKGROUND, image)
+                labelled.add(split, image, (0, 0), () if file is None else read_labels(file, config, texts))
         for file in labels.unused():
             if split_listed_in(file) is None:
-                texts.remark(NO_PICTURE, file)
+                texts.remark(NO_IMAGE, file)
         subsets = labelled.subsets(list(dict.fromkeys(config.names.values())))
         super().__init__(
-            path, texts.folder, subsets, texts.remarks, clients=clients, classes=classes, most_pictures=most_pictures
+            path, texts.folder, subsets, texts.remarks, clients=clients, classes=classes, most_images=most_images
         )

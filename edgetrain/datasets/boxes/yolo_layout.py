@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from edgetrain.datasets.boxes.label_files import NO_SPLIT, PICTURES, TextFiles, is_picture, split_listed_in
+from edgetrain.datasets.boxes.label_files import NO_SPLIT, PICTURES, TextFiles, is_image, split_listed_in
 from edgetrain.datasets.boxes.picture_folder import Places, path_of
 from edgetrain.datasets.boxes.picture_splits import NOT_THERE
 from edgetrain.datasets.boxes.yolo_config import YoloConfig, is_list_of_classes
@@ -31,10 +31,10 @@ class LabelFiles:
         self._by_folder: dict[Path, dict[str, Path]] = {}
         self._used = set[Path]()
 
-    def of(self, picture: Path) -> Path | None:
+    def of(self, image: Path) -> Path | None:
         """Return an image's label file, and count it as used."""
-        files = self.for_folder(picture.parent)
-        file = files.get(picture.stem) or files.get(plain(picture.stem)) or files.get(plain(picture.name))
+        files = self.for_folder(image.parent)
+        file = files.get(image.stem) or files.get(plain(image.stem)) or files.get(plain(image.name))
         if file is not None:
             self._used.add(file)
         return file
@@ -43,8 +43,8 @@ class LabelFiles:
         """Return the label files for a folder of images, by their names as they are and in normalised form."""
         if folder not in self._by_folder:
             files = [file for place in (folder, *_label_folders(folder)) for file in files_in(place, {".txt"})]
-            pictures = {plain(name) for one in files_in(folder, PICTURES) for name in (one.stem, one.name)}
-            files = [file for file in files if not _is_other_text(file, pictures)]
+            images = {plain(name) for one in files_in(folder, PICTURES) for name in (one.stem, one.name)}
+            files = [file for file in files if not _is_other_text(file, images)]
             self._by_folder[folder] = {plain(file.stem): file for file in files} | {file.stem: file for file in files}
         return self._by_folder[folder]
 
@@ -61,26 +61,26 @@ def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, t
     Raises:
         DataFileInvalid: the training images do not exist.
     """
-    pictures = [file for file in files if is_picture(file)]
+    images = [file for file in files if is_image(file)]
     lists = [] if config.splits else [file for file in files if _is_list(file, texts)]
     if config.splits:
         splits = _described(config, texts)
     elif lists:
         splits = defaultdict(list)
         for file in lists:
-            splits[split_listed_in(file) or Split.TRAINING] += _pictures_in(file, [texts.folder], texts)
+            splits[split_listed_in(file) or Split.TRAINING] += _images_in(file, [texts.folder], texts)
     else:
         splits = {}
     if Split.TRAINING not in splits:
-        listed = {picture for own in splits.values() for picture in own}
-        for split, own in _by_folders([one for one in pictures if one not in listed], labels, texts).items():
+        listed = {image for own in splits.values() for image in own}
+        for split, own in _by_folders([one for one in images if one not in listed], labels, texts).items():
             splits.setdefault(split, own)
-    used = {picture for own in splits.values() for picture in own}
-    for picture in pictures or (
+    used = {image for own in splits.values() for image in own}
+    for image in images or (
         file for folder in sorted({one.parent for one in used}) for file in files_in(folder, PICTURES)
     ):
-        if picture not in used:
-            texts.remark(NO_SPLIT if labels.for_folder(picture.parent) else NO_LABELS, picture)
+        if image not in used:
+            texts.remark(NO_SPLIT if labels.for_folder(image.parent) else NO_LABELS, image)
     return {split: sorted(set(splits[split])) for split in sorted(splits)}
 
 
@@ -92,15 +92,15 @@ def _described(config: YoloConfig, texts: TextFiles) -> Splits:
     for split, names in config.splits.items():
         for name in names:
             found = _split_at(name, folders) or _split_at(name, [here.parent])
-            pictures = [] if found is None else list(_pictures_in(found, [*folders, here.parent], texts))
-            if not pictures and split is Split.TRAINING:
+            images = [] if found is None else list(_images_in(found, [*folders, here.parent], texts))
+            if not images and split is Split.TRAINING:
                 what = "does not exist" if found is None else "has no existing images"
                 raise DataFileInvalid(
                     f"{config.file}: train is {name!r}, which {what}: expected a folder or a list of images, relative to {here}"
                 )
-            if not pictures:
+            if not images:
                 texts.remarks.add(MISSING_SPLIT.format(split=split), name)
-            splits[split] += pictures
+            splits[split] += images
     return splits
 
 
@@ -113,27 +113,27 @@ def _split_at(name: str, folders: Sequence[Path]) -> Path | None:
     return found
 
 
-def _pictures_in(path: Path, folders: Sequence[Path], texts: TextFiles) -> Iterator[Path]:
+def _images_in(path: Path, folders: Sequence[Path], texts: TextFiles) -> Iterator[Path]:
     """Yield the images below a folder, or the existing ones that a list names; its paths may begin in `folders`."""
     if path.is_dir():
-        yield from filter(is_picture, files_below(path))
+        yield from filter(is_image, files_below(path))
         return
     places = Places([path.parent, *folders])
     for entry in texts.entries(path):
-        picture = places.find(entry)
-        if picture is not None and is_picture(picture):
-            yield picture
+        image = places.find(entry)
+        if image is not None and is_image(image):
+            yield image
         else:
             texts.remarks.add(NOT_THERE, entry)
 
 
-def _by_folders(pictures: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
+def _by_folders(images: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
     """Return the images in folders with labels, by the split that the folder names; without a training split, the rest is that."""
     splits: dict[Split | None, list[Path]] = defaultdict(list)
     folders = FolderSplits(texts.folder)
-    for picture in pictures:
-        if labels.for_folder(picture.parent):
-            splits[folders.of(picture.parent)].append(picture)
+    for image in images:
+        if labels.for_folder(image.parent):
+            splits[folders.of(image.parent)].append(image)
     if None in splits:
         splits.setdefault(Split.TRAINING, splits[None])
     return {split: own for split, own in splits.items() if split is not None}
@@ -152,10 +152,10 @@ def _label_folders(folder: Path) -> list[Path]:
 
 def _is_list(file: Path, texts: TextFiles) -> bool:
     """Return whether a file is named like a split and names images; `test1.txt` may also be the labels of `test1.jpg`."""
-    return split_listed_in(file) is not None and any(is_picture(Path(entry)) for entry in texts.entries(file))
+    return split_listed_in(file) is not None and any(is_image(Path(entry)) for entry in texts.entries(file))
 
 
-def _is_other_text(file: Path, pictures: set[str]) -> bool:
-    """Return whether a file is a list of classes, or a notice. A file with the name of one of the `pictures` is never a notice."""
-    is_notice = file.stem.lower().startswith(("readme", "license", "licence")) and plain(file.stem) not in pictures
+def _is_other_text(file: Path, images: set[str]) -> bool:
+    """Return whether a file is a list of classes, or a notice. A file with the name of one of the `images` is never a notice."""
+    is_notice = file.stem.lower().startswith(("readme", "license", "licence")) and plain(file.stem) not in images
     return is_notice or is_list_of_classes(file)

@@ -22,7 +22,7 @@ from edgetrain.datasets.train_test_split import HoldOut, own_test_set
 from edgetrain.detection.examples import example_of
 from edgetrain.detection.pictures import UPPER_BITS, is_deep
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.prediction.interfaces import is_like_picture
+from edgetrain.prediction.interfaces import is_like_image
 from edgetrain.tasks.base import Task
 from edgetrain.text.classes import Classes
 from edgetrain.text.option_words import option
@@ -55,7 +55,7 @@ class ClassFolders(ClientSource):
     ) -> None:
         """Sort the images (`edgetrain.datasets.images.class_layout`). `has_share`: the user chose the share of `hold_out`."""
         shape = task.x.shape
-        if task.kind != "classification" or not is_like_picture(shape):
+        if task.kind != "classification" or not is_like_image(shape):
             boxes = (
                 other_format(folder)
                 or f"for images with boxes, use {option('coco')}, {option('voc')} or {option('yolo')}"
@@ -65,9 +65,9 @@ class ClassFolders(ClientSource):
         self._task, self._left_out = task, layout.remarks.sentences()
         self.notes, self._decoded = self._left_out, decoded
         self._pictures = defaultdict[str, list[Sorted]](list)
-        for picture in layout.pictures:
-            self._pictures[picture.client].append(picture)
-        self._has_test = any(picture.split is Split.TEST for picture in layout.pictures)
+        for image in layout.pictures:
+            self._pictures[image.client].append(image)
+        self._has_test = any(image.split is Split.TEST for image in layout.pictures)
         if self._has_test and has_share and hold_out.share:
             raise own_test_set()
         self._hold_out = replace(hold_out, clients=len(self._pictures))
@@ -81,9 +81,9 @@ class ClassFolders(ClientSource):
                     hashlib.sha256(one.path.read_bytes()).hexdigest(),
                     *([] if one.split is None else [str(one.split)]),
                 ]
-                for one in pictures
+                for one in images
             ]
-            for client, pictures in self._pictures.items()
+            for client, images in self._pictures.items()
         }
         stored = {"dtype": "uint8"} if self._fits_bytes else {}
         return {"kind": self.kind, "pictures": hashes, "hold_out": asdict(self._hold_out), **stored}
@@ -93,7 +93,7 @@ class ClassFolders(ClientSource):
         """Return whether all clients' examples are uint8, which takes a quarter of the room. A trainer's code always gets float32."""
         if self._task.is_trainer or self._task.x.shape[-1] != COLOURS or self._task.x_range is not None:
             return False
-        return not survey_images(one.path for pictures in self._pictures.values() for one in pictures).deep
+        return not survey_images(one.path for images in self._pictures.values() for one in images).deep
 
     def __len__(self) -> int:
         """Return the number of parts: a training and a test part for each client."""
@@ -102,19 +102,19 @@ class ClassFolders(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client."""
         classes, seen = Classes(self._task.labels), Remarks()
-        for client, pictures in sorted(self._pictures.items()):
-            for picture in pictures:
-                if classes.number_of(picture.label) is None:
-                    raise DataFileInvalid(f"{picture.path.parent}: {classes.refusal(picture.label)}")
-            x = np.empty((len(pictures), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
-            for row, picture in zip(x, pictures, strict=True):
-                self._read_into(row, picture.path, seen)
+        for client, images in sorted(self._pictures.items()):
+            for image in images:
+                if classes.number_of(image.label) is None:
+                    raise DataFileInvalid(f"{image.path.parent}: {classes.refusal(image.label)}")
+            x = np.empty((len(images), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
+            for row, image in zip(x, images, strict=True):
+                self._read_into(row, image.path, seen)
             self.notes = [*self._left_out, *seen.sentences()]
-            y = np.array([classes.number_of(picture.label) for picture in pictures], np.int32)
+            y = np.array([classes.number_of(image.label) for image in images], np.int32)
             if not self._fits_bytes:
                 x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
-            own = np.array([picture.split is Split.TEST for picture in pictures])
-            files = (picture.path.read_bytes() for picture in pictures)
+            own = np.array([image.split is Split.TEST for image in images])
+            files = (image.path.read_bytes() for image in images)
             held_out = own if self._has_test else self._hold_out.among(client, len(y), files)
             for part in (False, True):
                 if (chosen := held_out == part).any():

@@ -8,7 +8,7 @@ from typing import Final
 
 from edgetrain.datasets.boxes.formats import other_format
 from edgetrain.datasets.owners import client_ids, numbered, spread
-from edgetrain.datasets.sources import MOST_EXAMPLES, NO_CLIENT
+from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, Split, are_splits, is_held_out
 from edgetrain.detection.pictures import own_formats
 from edgetrain.errors import DataFileInvalid
@@ -68,38 +68,38 @@ def layout_of(folder: Path, clients: int | None, owner: str | None = None) -> La
     owners = {names[0] for _, _, names in found if len(names) > 1} if has_owners else set()
     if unclear := sorted(filter(is_held_out, owners)):
         raise DataFileInvalid(f"{folder}: {unclear[0]} may be a split or a client: {SPLIT_OR_NOT}")
-    pictures, ids = [], client_ids(owners, remarks) if clients is None else dict.fromkeys(owners, NO_CLIENT)
+    images, ids = [], client_ids(owners, remarks) if clients is None else dict.fromkeys(owners, NO_CLIENT)
     for path, split, names in found:
         if len(names) > has_owners:
-            pictures.append(Sorted(path, ids[names[0]] if has_owners else owner or NO_CLIENT, names[has_owners], split))
+            images.append(Sorted(path, ids[names[0]] if has_owners else owner or NO_CLIENT, names[has_owners], split))
         else:
             remarks.add("Skipped images outside the folders of classes", path.relative_to(folder).as_posix())
-    if len({picture.label for picture in pictures}) <= 1 and (
+    if len({picture.label for picture in images}) <= 1 and (
         boxes := other_format(folder)
     ):  # train/images/ looks like a class
         raise DataFileInvalid(boxes)
-    if not pictures and (skipped := [note for note in remarks.sentences() if note.startswith(HEIC)]):
+    if not images and (skipped := [note for note in remarks.sentences() if note.startswith(HEIC)]):
         raise DataFileInvalid(f"{folder}: no images are left. {skipped[0]}")
-    if not pictures and owner is not None:
+    if not images and owner is not None:
         raise DataFileInvalid(
             f"{folder}: no images in CLASS/picture.jpg: expected one folder per class, or for a detector the boxes, such as NAME.txt "
             "next to NAME.jpg"
         )
-    if not pictures:
+    if not images:
         raise DataFileInvalid(
             f"{folder}: no images in {LAYOUT}: expected one folder per class, or one folder per client with one subfolder per class"
         )
-    pictures = _in_two_splits(pictures, folder, remarks) if has_splits else pictures
+    images = _in_two_splits(images, folder, remarks) if has_splits else images
     if owner is not None:
-        return Layout(pictures, False, remarks)
+        return Layout(images, False, remarks)
     if clients is not None or not has_owners:
-        pictures = _divided(pictures, clients or CLIENTS)
-    client, count = Counter(picture.client for picture in pictures).most_common(1)[0]
-    if count > MOST_EXAMPLES:
+        images = _divided(images, clients or CLIENTS)
+    client, count = Counter(picture.client for picture in images).most_common(1)[0]
+    if count > MAX_EXAMPLES:
         raise DataFileInvalid(
-            f"{folder}: {f'client {client}' if client else 'the test split'} has too many images: expected at most {MOST_EXAMPLES:,}"
+            f"{folder}: {f'client {client}' if client else 'the test split'} has too many images: expected at most {MAX_EXAMPLES:,}"
         )
-    return Layout(pictures, has_owners and clients is None, remarks)
+    return Layout(images, has_owners and clients is None, remarks)
 
 
 def clients_for_classes(folder: Path) -> int | None:
@@ -176,27 +176,27 @@ def _splits(folder: Path, places: set[Place], remarks: Remarks) -> set[Place]:
     return set()
 
 
-def _in_two_splits(pictures: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
+def _in_two_splits(images: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
     """Return the images for training and for testing. Use the validation split as the test set if there is no test split."""
-    has_test = any(picture.split is Split.TEST for picture in pictures)
+    has_test = any(image.split is Split.TEST for image in images)
     kept = []
-    for picture in pictures:
-        if picture.split is not Split.VALIDATION:
-            kept.append(picture if picture.split is Split.TEST else replace(picture, split=Split.TRAINING))
+    for image in images:
+        if image.split is not Split.VALIDATION:
+            kept.append(image if image.split is Split.TEST else replace(image, split=Split.TRAINING))
         elif has_test:
             remarks.add(
                 "Skipped the validation split, which a classifier does not use",
-                picture.path.parent.relative_to(folder).as_posix(),
+                image.path.parent.relative_to(folder).as_posix(),
             )
         else:
             remarks.state(NO_TEST)
-            kept.append(replace(picture, split=Split.TEST))
+            kept.append(replace(image, split=Split.TEST))
     return kept
 
 
-def _divided(pictures: list[Sorted], clients: int) -> list[Sorted]:
+def _divided(images: list[Sorted], clients: int) -> list[Sorted]:
     """Spread the images evenly over clients. Those of a test split belong to none."""
-    tested = [replace(picture, client=NO_CLIENT) for picture in pictures if picture.split is Split.TEST]
-    others = [picture for picture in pictures if picture.split is not Split.TEST]
+    tested = [replace(image, client=NO_CLIENT) for image in images if image.split is Split.TEST]
+    others = [image for image in images if image.split is not Split.TEST]
     owners = spread(len(others), [*map(numbered, range(clients))])
-    return [*(replace(picture, client=owner) for picture, owner in zip(others, owners, strict=True)), *tested]
+    return [*(replace(image, client=owner) for image, owner in zip(others, owners, strict=True)), *tested]

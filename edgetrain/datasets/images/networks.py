@@ -28,5 +28,5 @@ def choose_network(survey: ImageSurvey) -> tuple[str, str]:
 
 def choose_pretrained_side(client_images: int) -> int:
     """Return the height and width of a backbone's input, if the largest client has so many images."""
-    fits = client_images * COLOURS * PRETRAINED_SIDE**2 <= limits.CLIENT_PICTURES_BYTES
+    fits = client_images * COLOURS * PRETRAINED_SIDE**2 <= limits.CLIENT_IMAGES_BYTES
     return PRETRAINED_SIDE if fits else REDUCED_SIDE

@@ -14,7 +14,7 @@ from edgetrain.tasks.builtin.shakespeare import Shakespeare, examples_of
 
 #: The version of the generated data: raised with every change of the lines.
 VERSION: Final = 1
-MOST_ROLES: Final = 10_000
+MAX_ROLES: Final = 10_000
 
 
 class GeneratedRoles(ClientSource):
@@ -28,8 +28,8 @@ class GeneratedRoles(ClientSource):
     def __init__(self, task: Task, roles: int, seed: int, hold_out: HoldOut) -> None:
         if (task.x.shape, task.characters) != (Shakespeare.x.shape, Shakespeare.characters):
             raise UsageError(f"task {task.name}: generated roles are only available for shakespeare")
-        if not 1 <= roles <= MOST_ROLES:
-            raise UsageError(f"cannot generate {roles} roles: expected 1 to {MOST_ROLES:,}")
+        if not 1 <= roles <= MAX_ROLES:
+            raise UsageError(f"cannot generate {roles} roles: expected 1 to {MAX_ROLES:,}")
         self._roles, self._seed, self._hold_out = roles, seed, hold_out
 
     def description(self) -> Mapping[str, Any]:

@@ -16,7 +16,7 @@ import numpy.typing as npt
 from PIL import Image, ImageEnhance
 
 from edgetrain.datasets.boxes.checks import Box
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection
+from edgetrain.datasets.boxes.pictures import AnnotatedImage, ImageCollection
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.support.installation import install_command
 
@@ -34,12 +34,12 @@ OF_SKLEARN: Final = frozenset({"china", "flower"})
 #: Side length in pixels of a scene, and of a digit in it.
 SIDE: Final = 192
 SMALLEST, LARGEST = 28, 80
-MOST_DIGITS: Final = 6
+MAX_DIGITS: Final = 6
 #: Digits from this row of the collection on occur only in test scenes.
 FIRST_HELD_OUT: Final = 1437
 INK: Final = 0.35  # of a digit's darkest pixel: darker pixels belong to its box
 TRIES: Final = 20
-MOST_SCENES: Final = 100_000
+MAX_SCENES: Final = 100_000
 ONE_HELD_OUT_IN: Final = 10
 #: Packages of which another version may draw a pixel differently.
 DRAWN_BY: Final = ("numpy", "pillow", "scikit-image", "scikit-learn")
@@ -80,7 +80,7 @@ def draw_scene(seed: int, camera: int, number: int, *, held_out: bool) -> tuple[
     rng = np.random.default_rng([VERSION, seed, camera, number, held_out])
     scene = np.asarray(_look(rng, _view(camera)), np.float32)
     placed: list[Placed] = []
-    for _ in range(int(rng.integers(1, MOST_DIGITS + 1))):
+    for _ in range(int(rng.integers(1, MAX_DIGITS + 1))):
         scene = _paste(rng, scene, placed, held_out=held_out)
     written = io.BytesIO()
     Image.fromarray(scene.round().astype(np.uint8)).save(written, "JPEG", quality=QUALITY, subsampling=0)
@@ -185,7 +185,7 @@ def _photograph(name: str) -> Image.Image:
         ) from error
 
 
-class GeneratedScenes(PictureCollection):
+class GeneratedScenes(ImageCollection):
     """Generated scenes, spread evenly over ten cameras; one in ten is a test scene.
 
     A scene depends on the seed, its camera and its own number, not on the number of scenes.
@@ -195,8 +195,8 @@ class GeneratedScenes(PictureCollection):
     labels = LABELS
 
     def __init__(self, scenes: int, seed: int, cameras: int = len(PHOTOGRAPHS)) -> None:
-        if not 2 * cameras <= scenes <= MOST_SCENES:
-            raise UsageError(f"cannot generate {scenes} scenes: expected {2 * cameras} to {MOST_SCENES:,}")
+        if not 2 * cameras <= scenes <= MAX_SCENES:
+            raise UsageError(f"cannot generate {scenes} scenes: expected {2 * cameras} to {MAX_SCENES:,}")
         self._scenes, self._seed, self._cameras = scenes, seed, cameras
 
     def description(self) -> Mapping[str, Any]:
@@ -215,17 +215,17 @@ class GeneratedScenes(PictureCollection):
         """Return the cameras."""
         return [camera_name(number) for number in range(self._cameras)]
 
-    def __iter__(self) -> Iterator[AnnotatedPicture]:
+    def __iter__(self) -> Iterator[AnnotatedImage]:
         """Yield the images, camera by camera."""
         for camera, client in enumerate(self.clients()):
             for number in range(-(-(self._scenes - camera) // self._cameras)):
                 yield self._scene(camera, client, number)
 
-    def _scene(self, camera: int, client: str, number: int) -> AnnotatedPicture:
+    def _scene(self, camera: int, client: str, number: int) -> AnnotatedImage:
         held_out = number % ONE_HELD_OUT_IN == 1
         body, placed = draw_scene(self._seed, camera, number, held_out=held_out)
         id_ = 1 + camera + self._cameras * number
-        return AnnotatedPicture(
+        return AnnotatedImage(
             id=id_,
             name=f"{client}/generated-{number:06d}.jpg",
             client=client,
@@ -233,7 +233,7 @@ class GeneratedScenes(PictureCollection):
             width=SIDE,
             height=SIDE,
             boxes=tuple(
-                Box(id_ * (MOST_DIGITS + 1) + i, p.label, p.xmin, p.ymin, p.xmax - p.xmin, p.ymax - p.ymin)
+                Box(id_ * (MAX_DIGITS + 1) + i, p.label, p.xmin, p.ymin, p.xmax - p.xmin, p.ymax - p.ymin)
                 for i, p in enumerate(placed)
             ),
             where=f"{client}, scene {number}",

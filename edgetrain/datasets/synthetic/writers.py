@@ -17,7 +17,7 @@ from edgetrain.tasks.builtin.femnist import Femnist
 
 #: The version of the generated data: raised with every change of what is drawn.
 VERSION: Final = 1
-MOST_WRITERS: Final = 10_000
+MAX_WRITERS: Final = 10_000
 #: Packages of which another version may draw a pixel differently.
 DRAWN_BY: Final = ("numpy", "pillow")
 
@@ -30,8 +30,8 @@ class GeneratedWriters(ClientSource):
     def __init__(self, task: Task, writers: int, seed: int, hold_out: HoldOut) -> None:
         if task.x.shape != (SIDE, SIDE, 1) or task.labels != Femnist.labels:
             raise UsageError(f"task {task.name}: generated writers are only available for femnist")
-        if not 1 <= writers <= MOST_WRITERS:
-            raise UsageError(f"cannot generate {writers} writers: expected 1 to {MOST_WRITERS:,}")
+        if not 1 <= writers <= MAX_WRITERS:
+            raise UsageError(f"cannot generate {writers} writers: expected 1 to {MAX_WRITERS:,}")
         self._task, self._writers, self._seed, self._hold_out = task, writers, seed, hold_out
         self._alphabets = alphabets()
 

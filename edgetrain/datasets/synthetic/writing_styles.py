@@ -19,7 +19,7 @@ STRANGE: Final = 0.15
 #: LEAF's FEMNIST: 805,263 samples of 3,550 writers, mean 226.83, standard deviation 88.94.
 MEAN_SAMPLES: Final = 226.83
 DEVIATION: Final = 88.94
-FEWEST_SAMPLES, MOST_SAMPLES = 19, 600
+MIN_SAMPLES, MAX_SAMPLES = 19, 600
 #: Digits, capitals and small letters in EMNIST's ByClass, the source of LEAF's writers.
 GROUPS: Final = ((10, 0.495), (26, 0.27), (26, 0.235))
 FloatArray = npt.NDArray[np.float32]
@@ -64,7 +64,7 @@ def draw_writing_style(rng: np.random.Generator, alphabets: int) -> WritingStyle
         wave=abs(rng.normal(0, 0.4)),
         wave_length=rng.uniform(8, 20),
         unsteady=rng.uniform(0.5, 1.6),
-        samples=int(np.clip(round(samples), FEWEST_SAMPLES, MOST_SAMPLES)),
+        samples=int(np.clip(round(samples), MIN_SAMPLES, MAX_SAMPLES)),
         shares=_label_shares(rng),
         sources=np.where(strange, rng.integers(alphabets, size=labels), own),
     )

@@ -12,8 +12,8 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.contracts import SAMPLE_WEIGHT, Description, SiteColumns, TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
-    MOST_COLUMNS,
-    MOST_WORDS,
+    MAX_COLUMNS,
+    MAX_WORDS,
     ColumnDescription,
     ColumnKind,
     ColumnQuestion,
@@ -22,9 +22,9 @@ from edgetrain.contracts.sites.descriptions import (
 )
 from edgetrain.datasets.proposals import reasons_of, task_source
 from edgetrain.datasets.tabular.differences import FEWEST, TENFOLD, stray_classes, unshared_values
-from edgetrain.datasets.tabular.survey import MOST_WHOLE, Learned, TableSurvey, classes_of, count_classes, encoding_of
+from edgetrain.datasets.tabular.survey import MAX_WHOLE, Learned, TableSurvey, classes_of, count_classes, encoding_of
 from edgetrain.errors import DataInvalid, UsageError
-from edgetrain.federated.sums.wide_sums import numbers_in
+from edgetrain.federated.sums.wide_sums import decode_digits
 from edgetrain.tables.columns import TREND, Category, Column, Date, Number
 from edgetrain.tables.dates import START, choose_zone, parse_zone
 from edgetrain.tables.labels import label_among
@@ -70,9 +70,9 @@ def describe(
     for site in sites:
         for name, column in {plain(column.name): column for column in site.columns}.items():
             by_name[name].append(column)
-    if len(by_name) > MOST_COLUMNS:
+    if len(by_name) > MAX_COLUMNS:
         raise DataInvalid(
-            f"the sites have {len(by_name):,} different columns: expected at most {MOST_COLUMNS}, with the same names"
+            f"the sites have {len(by_name):,} different columns: expected at most {MAX_COLUMNS}, with the same names"
         )
     columns = _fitting([*map(_merged, by_name.values())])
     questions = [ColumnQuestion(name=one.name, sums=one.kind in MEASURED, words=tuple(one.words)) for one in columns]
@@ -186,9 +186,9 @@ def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
     if not telling:
         return "other" if "other" in kinds else "empty"
     if telling <= {"codes", "numbers"}:
-        return "codes" if telling == {"codes"} and 0 < words <= MOST_WHOLE else "numbers"
+        return "codes" if telling == {"codes"} and 0 < words <= MAX_WHOLE else "numbers"
     if telling <= {"codes", "words"}:
-        return "words" if 0 < words <= MOST_WORDS else "other"
+        return "words" if 0 < words <= MAX_WORDS else "other"
     return "dates" if telling == {"dates"} else "mixed"
 
 
@@ -224,7 +224,7 @@ def _asked(
 
 
 def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDescription:
-    (values, gaps, numbers), sums, words = part[0].tolist(), numbers_in(part[1]), part[2].tolist()
+    (values, gaps, numbers), sums, words = part[0].tolist(), decode_digits(part[1]), part[2].tolist()
     spelling, counted = one_spelling(column.words), Counter[str]()
     for word, count in zip(column.words, words, strict=True):
         counted[spelling[word]] += count
@@ -271,7 +271,7 @@ def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[Colu
         ColumnQuestion(name=column.name, edges=[size * edge for edge in MAGNITUDES])
         for column in columns
         if column.kind == "numbers" and (size := math.hypot(column.mean or 0, column.deviation or 0))
-    ][: MOST_COLUMNS - len(others)]
+    ][: MAX_COLUMNS - len(others)]
     room = limits.TALLY_NUMBERS - TallyQuestion(columns=others).size
     return questions[: room // sum(questions[0].sizes)] if questions else []
 
@@ -323,7 +323,7 @@ def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str
         survey.numbers.count = label.values if label.kind == "codes" else 0
         survey.texts = {plain(word): word for word in label.words}
         return classes_of(survey, set(), learn)
-    why = f"it has fractions, more than {MOST_WHOLE} different whole numbers, or no frequent one"
+    why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
     if learn == "classes":
         raise UsageError(
             f"the sites name no classes of {label.name}, because {why}: expected --learn numbers, or another --label-column"

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.tables.cells import Array
+from edgetrain.support.array_types import Array
 from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tasks.base import Task
 from edgetrain.text.names import listed
@@ -20,7 +20,7 @@ FEWEST: Final = 10
 #: The ratio of two medians that counts as tenfold: those of samples in centimetres and millimetres differ by about 10.
 TENFOLD: Final = 8
 #: Columns that are reported, each in a sentence.
-MOST_REPORTED: Final = 10
+MAX_REPORTED: Final = 10
 #: Clients that are compared. Among more, some would differ by chance.
 MAX_COMPARED: Final = 1_000
 
@@ -152,10 +152,10 @@ class Differences:
         found = {name: unshared_values(name, values) for name, values in self._words.items()}
         found |= {name: numbers.sentences(name) for name, numbers in self._numbers.items()}
         names = [name for name, sentences in found.items() if sentences]
-        further = names[MOST_REPORTED:]
+        further = names[MAX_REPORTED:]
         return [
             *stray_classes(self._counts),
-            *(sentence for name in names[:MOST_REPORTED] for sentence in found[name]),
+            *(sentence for name in names[:MAX_REPORTED] for sentence in found[name]),
             *[f"Further columns that differ between clients: {len(further):,} ({listed(further)})"] * bool(further),
         ]
 

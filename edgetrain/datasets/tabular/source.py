@@ -21,7 +21,8 @@ from edgetrain.datasets.tabular.files import Tables
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.runtime.examples import expected_number, first_outside
-from edgetrain.tables.cells import Array, distinct, text_of
+from edgetrain.support.array_types import Array
+from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.columns import Columns, Date, Number
 from edgetrain.tables.examples import Form, note_unused
 from edgetrain.tables.inputs import EXACT, plain_inputs

@@ -21,7 +21,7 @@ from edgetrain.text.remarks import Remarks
 
 Learned = Literal["classes", "numbers"]
 #: Whole numbers are classes if there are at most this many different ones.
-MOST_WHOLE: Final = 20
+MAX_WHOLE: Final = 20
 #: The longest codes, such as those of countries, among which `NA` is one.
 CODE: Final = 3
 
@@ -135,17 +135,17 @@ def classes_of(labels: ColumnSurvey, gaps: set[str], learned: Learned | None) ->
         return classes_of(labels, gaps, "classes")[0], "its type says so"
     count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
     whole = (
-        f"it has {count} different whole numbers, {'at most' if len(texts) <= MOST_WHOLE else 'more than'} {MOST_WHOLE}"
+        f"it has {count} different whole numbers, {'at most' if len(texts) <= MAX_WHOLE else 'more than'} {MAX_WHOLE}"
     )
     why = (
         f"--learn {learned}" if learned else "it has words" if has_words else whole if are_whole else "it has fractions"
     )
-    is_mostly_numbers = sum(map(is_number, texts)) > MOST_WHOLE
+    is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
     if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
         raise DataFileInvalid(
             f"{labels.word}: expected a number, or --missing with this text if it stands for a gap, or --learn classes"
         )
-    if learned == "numbers" or (learned is None and not has_words and not (are_whole and len(texts) <= MOST_WHOLE)):
+    if learned == "numbers" or (learned is None and not has_words and not (are_whole and len(texts) <= MAX_WHOLE)):
         return (), why
     if has_words and "NA" in gaps and all(text.isupper() and len(text) <= CODE for text in texts):
         texts.append("NA")

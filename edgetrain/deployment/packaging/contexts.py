@@ -29,7 +29,7 @@ SERVING_CONTEXT: Final = (
             "federated": "headers",
             "runtime": "detector examples frozen_model label_arrays",
             "stores": "base failures s3",
-            "support": "control_groups cores installation pieces systems",
+            "support": "array_types control_groups cores installation pieces systems",
             "tables": "cells columns dates examples headers labels marks reading renaming sheets table totals values",
             "text": "answers classes code_pages decoding json_faults json_text names numbers option_words printable remarks values",
         }.items()

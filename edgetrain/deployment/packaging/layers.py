@@ -29,7 +29,7 @@ CACHE: Final = Path("build", "layers")
 SITE: Final = "python/"
 
 #: Pillow's modules for AVIF and WebP, and the libraries that only they load. Only sites read these formats.
-PICTURE_FORMATS: Final = (
+IMAGE_FORMATS: Final = (
     *("PIL/_avif.*", "PIL/_webp.*"),
     *("pillow.libs/libavif-*", "pillow.libs/libwebpdemux-*", "pillow.libs/libwebpmux-*"),
 )
@@ -42,7 +42,7 @@ DROPPED: Final = (
     *("numpy/distutils/*", "numpy/f2py/*", "numpy/_pyinstaller/*"),
     *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
     "aws_lambda_powertools/event_handler/openapi/swagger_ui/*",
-    *PICTURE_FORMATS,
+    *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.
     *("PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*"),
     *("pillow.libs/libfreetype-*", "pillow.libs/libharfbuzz-*", "pillow.libs/libpng16-*"),
@@ -69,7 +69,7 @@ ACCOUNTING_PARTS: Final = (
 #: Layer -> its parts, if it does not have whole wheels. Each part has to exist.
 PARTS: Final = {"runtime": RUNTIME_PARTS, "accounting": ACCOUNTING_PARTS}
 #: Layer -> files that it has, too, if the target's wheels have them. On macOS, SciPy's libraries are inside the package.
-SPARED: Final = {"accounting": ("scipy.libs/*",), "site": PICTURE_FORMATS}
+SPARED: Final = {"accounting": ("scipy.libs/*",), "site": IMAGE_FORMATS}
 #: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools, and dp-accounting's are
 #: listed individually.)
 WHEEL_LAYERS: Final = {
@@ -87,7 +87,7 @@ CODE_MODULES: Final = (
 )
 CODE_PACKAGES: Final = (
     *("history", "reporting", "rounds", "runtime", "stores", "support", "text"),
-    *("api", "central", "checks", "contracts", "detection", "federated", "fleet", "lambda_entry"),
+    *("api", "central_steps", "checks", "contracts", "detection", "federated", "fleet", "lambda_entry"),
     *("datasets", "device", "judging", "owner", "prediction", "site", "tables"),
 )
 

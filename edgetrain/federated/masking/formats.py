@@ -15,7 +15,7 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
     the format includes how much noise the mask keeper adds.
     """
     given = run.input
-    chosen = number_format.choose(given.clients_per_round, given.max_abs_delta, given.max_examples)
+    chosen = number_format.choose_number_format(given.clients_per_round, given.max_abs_delta, given.max_examples)
     if not given.secure_aggregation:
         return chosen
     if privacy is not None and privacy.where == "server":

@@ -8,8 +8,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import (
-    FEWEST_MASKED,
     MASKS_VERSION,
+    MIN_MASKED,
     NOISY_BYTES,
     AnsweredRound,
     KeeperTerms,
@@ -23,7 +23,7 @@ from edgetrain.federated.masking.ring import pack_elements
 from edgetrain.federated.masking.seeds import encode_context, encode_public_key, open_seed
 from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.federated.weights import chunks
+from edgetrain.federated.weights import split_into_chunks
 from edgetrain.support.p256 import PrivateKey, private_pem
 
 
@@ -38,7 +38,7 @@ class AnsweredRounds(Protocol):
 class Keeper:
     """An implementation of `MaskKeeper` that holds the private key. It sums the masks of at least `fewest` clients."""
 
-    def __init__(self, key: PrivateKey, answered: AnsweredRounds, fewest: int = FEWEST_MASKED) -> None:
+    def __init__(self, key: PrivateKey, answered: AnsweredRounds, fewest: int = MIN_MASKED) -> None:
         self._key, self._answered, self._fewest = key, answered, fewest
         #: The seeds of the last question, because a sum is requested in parts.
         self._opened: tuple[MaskedRound | None, dict[str, bytes | None]] = (None, {})
@@ -81,7 +81,7 @@ class Keeper:
                 f"round {question.round} of {question.run_id} was already summed for other clients: expected the same clients"
             )
         total = np.zeros(question.count, np.uint64)
-        for start, stop in chunks(question.count, BLOCK):
+        for start, stop in split_into_chunks(question.count, BLOCK):
             for seed in seeds:
                 total[start:stop] += expand_seed(seed, question.first + start, stop - start, question.masked_bytes)
         if question.noise is not None:

@@ -9,9 +9,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import MaskedBytes
+from edgetrain.support.array_types import Int64, UInt64
 
-UInt64 = npt.NDArray[np.uint64]
-Int64 = npt.NDArray[np.int64]
 #: Bytes that the memory needs beyond the last element, because eight are read at a time.
 SPARE_BYTES: Final = 2
 

@@ -15,7 +15,6 @@ from edgetrain.federated.masking.checks import read_masked_header
 from edgetrain.federated.masking.formats import count_elements
 from edgetrain.federated.masking.ring import SPARE_BYTES, reduce_to_ring, sign_extend, view_elements
 from edgetrain.federated.sums.aggregation import (
-    Float32,
     Read,
     Sink,
     TileSum,
@@ -25,7 +24,8 @@ from edgetrain.federated.sums.aggregation import (
     open_updates,
     read_ahead,
 )
-from edgetrain.federated.weights import CHUNK, chunks
+from edgetrain.federated.weights import CHUNK, split_into_chunks
+from edgetrain.support.array_types import Float32
 
 
 def open_masked(update: Update, rules: UpdateRules, size: MaskedBytes, *, has_seed: bool) -> "MaskedUpdate":
@@ -58,7 +58,7 @@ def sum_masked(
     with closing(
         read_ahead(_plan_reads(opened, numbers, size), _count_floats(size * min(CHUNK, numbers)), ahead)
     ) as parts:
-        for start, stop in chunks(numbers, CHUNK):
+        for start, stop in split_into_chunks(numbers, CHUNK):
             total = np.zeros(stop - start, np.uint64)
             for _ in opened:
                 total += view_elements(next(parts).data.cast("B"), len(total), size)
@@ -86,7 +86,7 @@ class MaskedUpdate:
 
 def _plan_reads(opened: Sequence[MaskedUpdate], numbers: int, size: MaskedBytes) -> Iterator[Read]:
     """Yield each chunk of every update's elements, as `read_ahead` expects them: counted in units of four bytes."""
-    for start, stop in chunks(numbers, CHUNK):
+    for start, stop in split_into_chunks(numbers, CHUNK):
         wanted = size * (stop - start)
         yield from ((partial(entry.read, wanted), size * start, _count_floats(wanted)) for entry in opened)
 
@@ -124,6 +124,6 @@ class UnmaskedSum:
         masks = bytearray(self._size * len(total) + SPARE_BYTES)
         self._masks.read_into(self._size * (offset // 8), memoryview(masks)[:-SPARE_BYTES])
         masking = view_elements(masks, len(total), self._size)
-        for start, stop in chunks(len(total), BLOCK):
+        for start, stop in split_into_chunks(len(total), BLOCK):
             total[start:stop] -= masking[start:stop]
             sign_extend(total[start:stop], self._size)

@@ -4,14 +4,15 @@ import numpy as np
 
 from edgetrain.contracts import Measuring, PeerSeeds, SiteTerms, Tally
 from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
-from edgetrain.federated.sums.tallies import BYTES, Int64, encoded
+from edgetrain.federated.sums.tallies import BYTES_PER_NUMBER, pack_tally
+from edgetrain.support.array_types import Int64
 
 
 def encode_tally(numbers: Int64, terms: SiteTerms | Measuring, client: str, peers: PeerSeeds | None = None) -> Tally:
     """Return the numbers as they leave the client: masked, if the work has masks. The same `peers` may cover only one tally."""
     if terms.masks is None:
-        return encoded(numbers)
-    drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES), peers)
+        return pack_tally(numbers)
+    drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES_PER_NUMBER), peers)
     masked = numbers.astype(np.uint64)
-    drawn.mask.cover(masked, 0, BYTES)
-    return encoded(masked, drawn.seed, drawn.context)
+    drawn.mask.cover(masked, 0, BYTES_PER_NUMBER)
+    return pack_tally(masked, drawn.seed, drawn.context)

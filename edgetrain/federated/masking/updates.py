@@ -13,10 +13,11 @@ from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.masking.checks import CONTEXT, MASKED, SEED
 from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
 from edgetrain.federated.masking.formats import count_elements
-from edgetrain.federated.masking.ring import Int64, pack_elements
+from edgetrain.federated.masking.ring import pack_elements
 from edgetrain.federated.masking.streams import Mask
 from edgetrain.federated.sums.aggregation import MAGIC, MAGIC_BITS
-from edgetrain.federated.sums.large_numbers import split, unit_of
+from edgetrain.federated.sums.large_numbers import compute_split_unit, split_off_wholes
+from edgetrain.support.array_types import Int64
 from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, npt.NDArray[np.float32]]
@@ -44,7 +45,7 @@ def mask_update(
     weight = examples if masks.weighting == "examples" else ONE_EACH
     numbers = quantize_and_mask(delta, spec, number_format, weight, drawn.mask, client=client)
     label = {name: value for name, value in ((SEED, drawn.seed), (CONTEXT, drawn.context)) if value is not None}
-    return Pieces(weights.buffers({MASKED: numbers}, {**metadata, **label}))
+    return Pieces(weights.encode_as_buffers({MASKED: numbers}, {**metadata, **label}))
 
 
 def quantize_and_mask(
@@ -57,20 +58,20 @@ def quantize_and_mask(
     """
     size = number_format.masked_bytes or 8
     masked = np.empty(size * count_elements(spec.weights, spec.statistics), np.uint8)
-    scale, unit = weight * 2.0**number_format.fraction_bits, unit_of(number_format)
+    scale, unit = weight * 2.0**number_format.fraction_bits, compute_split_unit(number_format)
     bound = 2.0 ** (8 * size - 1) / number_format.cohort_size
     first, wholes = 0, []
     for tensor in spec.weights:
         values = delta[tensor.name].reshape(-1)
         if tensor.name in spec.statistics:
             values = values.copy()  # `split` leaves the rests in it
-            wholes.append(weight * split(values, unit))
+            wholes.append(weight * split_off_wholes(values, unit))
             if wholes[-1].size and np.abs(wholes[-1]).max() >= bound:
                 raise UpdateOutOfBounds(
                     f"{tensor.name} changed too much for a masked sum: expected data of a smaller range, or norm_statistics local",
                     client=client,
                 )
-        for start, stop in weights.chunks(tensor.size, BLOCK):
+        for start, stop in weights.split_into_chunks(tensor.size, BLOCK):
             numbers = values[start:stop].astype(np.float64)
             numbers *= scale
             numbers += MAGIC  # with the aggregator's rounding

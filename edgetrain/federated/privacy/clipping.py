@@ -20,13 +20,12 @@ from math import isfinite, sqrt
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import ADAPTIVE, Cohort, PrivacySettings, RoundPrivacy, RunInput
-from edgetrain.federated.bounds import norm_of
+from edgetrain.federated.bounds import compute_norm
 from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 #: The share of updates that should be below the norm, and the norm's learning rate.
 TARGET_QUANTILE, LEARNING_RATE = 0.5, 0.2
 #: Bounds of the norm, whatever the noise.
@@ -41,7 +40,7 @@ EXACT: Final = Context(prec=50)
 
 def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dict[str, Float32]:
     """Return an update whose Euclidean norm, over its tensors in this order, is at most `norm`. A shorter update is returned unchanged."""
-    length = norm_of(delta[name] for name in order)
+    length = compute_norm(delta[name] for name in order)
     if length <= norm or not isfinite(length):  # non-finite updates are refused, not repaired
         return dict(delta)
     scale = CLIPPED_FRACTION * norm / length

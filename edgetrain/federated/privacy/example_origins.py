@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from edgetrain.contracts import (
-    LEAST_EXAMPLE_NOISE,
-    MOST_EXAMPLE_NOISE,
+    MAX_EXAMPLE_NOISE,
+    MIN_EXAMPLE_NOISE,
     ClientSettings,
     DataIndex,
     ExamplePrivacy,
@@ -35,8 +35,8 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
     share, earlier = determine_task_origin(index, program).share, _inherit_uses(base)
     if share is None or any(use.id == share.release for use in earlier.uses):
         return earlier
-    noise = min(share.noise_multiplier / 2, MOST_EXAMPLE_NOISE)
-    if noise < LEAST_EXAMPLE_NOISE:
+    noise = min(share.noise_multiplier / 2, MAX_EXAMPLE_NOISE)
+    if noise < MIN_EXAMPLE_NOISE:
         return ExampleUses(unprotected="its task's means and deviations have too little noise (--statistics-epsilon)")
     once = ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1)
     return earlier.including(ExampleUse(id=share.release, privacy=once, steps=1))

@@ -15,7 +15,7 @@ from functools import lru_cache
 from math import ceil, fsum, log, log1p, sqrt
 from typing import Final
 
-from edgetrain.contracts import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ExamplePrivacy
+from edgetrain.contracts import MAX_EXAMPLE_NOISE, MIN_EXAMPLE_NOISE, ExamplePrivacy
 from edgetrain.federated.privacy.fourier_accountant import StepCounts, tighten_epsilon
 from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
@@ -62,7 +62,7 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
 def calibrate_example_noise(
     epsilon: float, delta: float, sampling_rate: float, steps: int, earlier: Releases = (), *, is_tight: bool = False
 ) -> float:
-    """Return the smallest noise multiplier, from `LEAST_EXAMPLE_NOISE`, that keeps these steps and the `earlier` ones within `epsilon`.
+    """Return the smallest noise multiplier, from `MIN_EXAMPLE_NOISE`, that keeps these steps and the `earlier` ones within `epsilon`.
 
     The epsilon is that of ledgers, unless it `is_tight`.
 
@@ -81,14 +81,14 @@ def calibrate_example_noise(
             low, high = (low, middle) if is_enough(accountant, middle) else (middle, high)
         return ceil(high * 1e4) / 1e4
 
-    if not is_enough(compute_rdp_epsilon, MOST_EXAMPLE_NOISE):
+    if not is_enough(compute_rdp_epsilon, MAX_EXAMPLE_NOISE):
         raise ValueError(
-            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, even with noise of {MOST_EXAMPLE_NOISE:g} times the clip norm"
+            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, even with noise of {MAX_EXAMPLE_NOISE:g} times the clip norm"
         )
-    noise = bisect(compute_rdp_epsilon, LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE)
+    noise = bisect(compute_rdp_epsilon, MIN_EXAMPLE_NOISE, MAX_EXAMPLE_NOISE)
     if not is_tight:
         return noise
-    smaller = bisect(compute_tight_epsilon, max(LEAST_EXAMPLE_NOISE, noise / MAX_GAIN), noise)
+    smaller = bisect(compute_tight_epsilon, max(MIN_EXAMPLE_NOISE, noise / MAX_GAIN), noise)
     return smaller if smaller < noise and is_enough(compute_tight_epsilon, smaller) else noise
 
 

@@ -19,9 +19,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-Int64 = npt.NDArray[np.int64]
-UInt64 = npt.NDArray[np.uint64]
-Float64 = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Float64, Int64, UInt64
 
 #: Numbers that are drawn together.
 BLOCK: Final = 1 << 14

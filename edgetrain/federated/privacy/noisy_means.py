@@ -12,11 +12,10 @@ from math import sqrt
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.support.array_types import Float64
 
-Float64 = npt.NDArray[np.float64]
 #: Sums are integers in this fraction of a client, as their noise is.
 STEPS: Final = 2**20
 

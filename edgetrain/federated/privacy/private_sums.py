@@ -16,15 +16,14 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
 from edgetrain.federated.privacy.clipping import clip
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
-from edgetrain.federated.sums.large_numbers import places
+from edgetrain.federated.sums.large_numbers import locate_wanted_tensors
+from edgetrain.support.array_types import Float32
 
-Float32 = npt.NDArray[np.float32]
 #: Numbers that get their noise at once.
 NOISE_CHUNK: Final = 1 << 20
 
@@ -45,7 +44,7 @@ class Noise:
         """Fill `buffer` from byte `offset` on. Both are aligned to whole numbers."""
         first, count = offset // 8, len(buffer) // 8
         noise = discrete_gaussian(self._seed, first, count, self._sigma) if self._sigma else np.zeros(count, np.int64)
-        for part, _ in places(self._specs, self._kept, first, first + count):
+        for part, _ in locate_wanted_tensors(self._specs, self._kept, first, first + count):
             noise[part] = 0
         buffer[:] = noise.astype("<i8", copy=False).data.cast("B")
 

@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import Final
 
 from edgetrain.contracts import (
-    MOST_EXAMPLE_NOISE,
+    MAX_EXAMPLE_NOISE,
     SHORT_METRICS,
     DeclaredBudget,
     ExamplePrivacy,
@@ -74,4 +74,4 @@ def _calibrate_metrics_noise(epsilon: float, delta: float) -> float:
     try:
         return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget
-        return MOST_EXAMPLE_NOISE
+        return MAX_EXAMPLE_NOISE

@@ -27,13 +27,13 @@ class Assignment:
     #: For a site that masks against its peers.
     peers: PeerSeeds | None = None
 
-    def reported(self, examples: int) -> int:
+    def get_reported_examples(self, examples: int) -> int:
         """Return the number of examples that the client reports: the true one, or `HIDDEN_EXAMPLES` if it must be hidden."""
         return HIDDEN_EXAMPLES if self.hides_examples else examples
 
     def metadata(self, num_examples: int) -> dict[str, str]:
         """Return the safetensors metadata of the client's update, which was trained on this many examples."""
-        return weights.update_metadata(
+        return weights.make_update_metadata(
             run_id=self.terms.run_id,
             round_number=self.terms.round,
             client=self.client,
@@ -46,14 +46,14 @@ class Assignment:
 
         A `purpose` selects an independent generator. It starts with a slash, which no client id contains.
         """
-        return draws_of(self.terms.seed, self.terms.round, self.client + purpose)
+        return make_client_rng(self.terms.seed, self.terms.round, self.client + purpose)
 
 
-def assignment_of(ticket: Ticket) -> Assignment:
+def make_assignment(ticket: Ticket) -> Assignment:
     """Return the assignment of the client that holds this ticket."""
     return Assignment(ticket, ticket.client, ticket.weights.sha256, hides_examples=ticket.privacy is not None)
 
 
-def draws_of(seed: int, round_number: int, client: str) -> np.random.Generator:
+def make_client_rng(seed: int, round_number: int, client: str) -> np.random.Generator:
     """Return the generator that shuffles a client's examples in a round. It is the same on every host (see `web/src/learn/draws.ts`)."""
     return np.random.default_rng([seed, round_number, int.from_bytes(client.encode())])

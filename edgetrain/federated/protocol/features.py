@@ -16,13 +16,13 @@ from edgetrain.contracts import (
 from edgetrain.contracts.metrics import OVERLAPS
 
 #: What every client has known from the first version on. Anything else is a feature of the same name.
-FIRST_SETTINGS: Final = frozenset(
+BASELINE_SETTINGS: Final = frozenset(
     {"epochs", "steps", "batch_size", "full_batch", "shuffle", "optimizer", "learning_rate", "schedule"}
     | {"proximal_mu", "clip_norm"}
 )
-FIRST_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
+BASELINE_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
 #: The features that are assumed for clients that are too old to list theirs.
-EARLIER_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
+LEGACY_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
 #: Seeds of masks are bound to the second version of their context.
 MASKS_2: Final = "masks_2"
 #: Prefixes of the features for a strategy's client side, by its name, and for a user's code, by its SHA-256.
@@ -31,8 +31,8 @@ STRATEGY, CODE = "strategy_", "code_"
 TRAINER: Final = "trainer"
 #: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`, which the first clients of trainers know.
 TRAINER_2: Final = "trainer_2"
-FIRST_OF_TRAINERS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
-FIRST_PARAMETERS: Final = frozenset(
+BASELINE_TRAINER_FIELDS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
+BASELINE_TRAINER_PARAMETERS: Final = frozenset(
     {"epochs", "batch_size", "learning_rate", "momentum", "weight_decay", "clip_norm", "proximal_mu"}
     | {"batches", "correct", "sample_weight", "seed"}
 )
@@ -45,7 +45,7 @@ METRICS: Final = "metrics"
 #: The features of this version's clients in Python.
 FEATURES: Final = frozenset(
     {
-        *EARLIER_FEATURES,
+        *LEGACY_FEATURES,
         MASKS_2,
         TRAINER,
         TRAINER_2,
@@ -56,34 +56,34 @@ FEATURES: Final = frozenset(
         *get_args(UpdateFormatName),
         *(STRATEGY + name for name in get_args(ClientSideName)),
     }
-    - FIRST_SETTINGS
-    - FIRST_CHOICES
+    - BASELINE_SETTINGS
+    - BASELINE_CHOICES
 )
 
 
-def terms_for(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
+def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
     """Return the fields of a round's terms for a client with these features. A client without `MASKS_2` gets masks of version 1."""
     if not isinstance(terms.masks, Masks) or MASKS_2 in features:
         return terms.terms()
     return {**terms.terms(), "masks": terms.masks.model_copy(update={"version": 1})}
 
 
-def program_features(spec: TaskSpec) -> tuple[str, ...]:
+def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
     """Return the features that a client needs to run a task's training program, in addition to those that a round's terms require."""
     trainer = spec.trainer
     is_known = trainer is None or (
-        trainer.model_dump().keys() <= FIRST_OF_TRAINERS and set(trainer.takes) <= FIRST_PARAMETERS
+        trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS and set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
     )
     needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
     needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
     return tuple(name for name, is_needed in needed.items() if is_needed)
 
 
-def required_features(terms: RoundTerms) -> tuple[str, ...]:
+def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
     """Return the features that a client needs for these terms, sorted. A newer setting counts only if it differs from its default."""
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
-    settings = terms.settings.model_dump().keys() - FIRST_SETTINGS
-    choices = set[str]([terms.settings.optimizer, terms.update_format]) - FIRST_CHOICES
+    settings = terms.settings.model_dump().keys() - BASELINE_SETTINGS
+    choices = set[str]([terms.settings.optimizer, terms.update_format]) - BASELINE_CHOICES
     if (client_side := terms.settings.strategy) is not None:
         choices |= {STRATEGY + client_side.name, *([] if client_side.code is None else [CODE + client_side.code])}
     if terms.trainer is not None:
@@ -93,7 +93,7 @@ def required_features(terms: RoundTerms) -> tuple[str, ...]:
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))
 
 
-def declining(required: Collection[str]) -> str | None:
+def find_reason_to_decline(required: Collection[str]) -> str | None:
     """Return why a client of this version declines work that requires these features, or None if it has all of them.
 
     Features that name a user's code are ignored here: the client's owner decides whether that code may run.

@@ -7,13 +7,12 @@ from typing import Final, Protocol
 from edgetrain import limits
 from edgetrain.contracts import MaskedBytes, Masks, PeerMasks, RoundTerms, TaskSpec, UpdateFormatName
 from edgetrain.federated import headers, weights
-from edgetrain.federated.bounds import kept_by_clients
+from edgetrain.federated.bounds import list_local_statistics
 from edgetrain.federated.masking.summing import open_masked, sum_masked
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.federated.protocol.int8 import Int8Reader, quantised
+from edgetrain.federated.protocol.int8 import Int8Reader, quantise_update
 from edgetrain.federated.sums.aggregation import (
     AddScaled,
-    Float32,
     Reader,
     Sink,
     TileSum,
@@ -24,11 +23,12 @@ from edgetrain.federated.sums.aggregation import (
     open_float32,
     sum_updates,
 )
+from edgetrain.support.array_types import Float32
 from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, Float32]
 #: The purpose of the random numbers for stochastic rounding.
-ROUNDING: Final = "/rounding"
+ROUNDING_PURPOSE: Final = "/rounding"
 
 
 class UpdateFormat(Protocol):
@@ -68,7 +68,7 @@ class Plain:
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:  # noqa: ARG002
         """Return the update as a safetensors file that shares the memory of `delta`."""
-        return Pieces(weights.buffers(delta, assignment.metadata(examples)))
+        return Pieces(weights.encode_as_buffers(delta, assignment.metadata(examples)))
 
     def max_size(self, model_bytes: int) -> int:
         """Return an upper bound on an update's size: that of the global model's file, plus room for the header."""
@@ -105,8 +105,8 @@ class Int8(Plain):
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
         """Return the update as a safetensors file, with its weights rounded stochastically to int8."""
-        tensors = quantised(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING))
-        return Pieces(weights.buffers(tensors, assignment.metadata(examples)))
+        tensors = quantise_update(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING_PURPOSE))
+        return Pieces(weights.encode_as_buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
         """Return an update's size without its header: a byte per weight and a scale per tensor, and float32 for statistics."""
@@ -160,14 +160,14 @@ class Masked:
 FORMATS: Final[Mapping[UpdateFormatName, Plain]] = {"float32": Plain(), "int8": Int8()}
 
 
-def update_format_of(terms: RoundTerms) -> UpdateFormat:
+def get_update_format(terms: RoundTerms) -> UpdateFormat:
     """Return the format of a round's updates."""
     if terms.masks is None:
         return FORMATS[terms.update_format]
     return Masked(terms.masks, terms.number_format.masked_bytes or 8)
 
 
-def rules_of(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules:
+def make_update_rules(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules:
     """Return the rules that a round's updates are checked against. `base_sha256` identifies the round's global model."""
 
     def admit(header: headers.Header, update: Update) -> None:
@@ -175,5 +175,5 @@ def rules_of(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules
         expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
         headers.check_metadata(header, expected, client=update.client)
 
-    kept, reader = kept_by_clients(spec, terms.norm_statistics), FORMATS[terms.update_format].open_reader
+    kept, reader = list_local_statistics(spec, terms.norm_statistics), FORMATS[terms.update_format].open_reader
     return UpdateRules(spec.weights, terms.number_format, admit, terms.max_update_norm, spec.statistics, kept, reader)

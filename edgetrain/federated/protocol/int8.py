@@ -15,8 +15,9 @@ import numpy.typing as npt
 from edgetrain.contracts import TensorSpec
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import Header, check_tensors
-from edgetrain.federated.sums.aggregation import Float32, Update, UpdateRules
-from edgetrain.federated.weights import chunks
+from edgetrain.federated.sums.aggregation import Update, UpdateRules
+from edgetrain.federated.weights import split_into_chunks
+from edgetrain.support.array_types import Float32
 
 #: The tensor with the scales of all int8 tensors, in the model's order.
 SCALES: Final = "int8//scales"
@@ -25,7 +26,7 @@ LARGEST: Final = 127
 SMALLEST_SCALE: Final = 2.0**-100
 
 
-def scale_of(largest: float) -> float:
+def choose_scale(largest: float) -> float:
     """Return the smallest power of two s, at least `SMALLEST_SCALE`, with 127 s >= `largest`."""
     if largest <= LARGEST * SMALLEST_SCALE:
         return SMALLEST_SCALE
@@ -33,7 +34,7 @@ def scale_of(largest: float) -> float:
     return scale if largest <= LARGEST * scale else 2 * scale
 
 
-def quantised(
+def quantise_update(
     delta: Mapping[str, Float32], specs: Sequence[TensorSpec], statistics: Collection[str], rng: np.random.Generator
 ) -> dict[str, npt.NDArray[Any]]:
     """Round an update stochastically to int8. Return the scales, the `statistics` as float32, and the rest. `delta` must be finite."""
@@ -42,8 +43,8 @@ def quantised(
         if spec.name in statistics:
             continue
         values, integers = delta[spec.name].reshape(-1), np.empty(spec.size, np.int8)
-        scales.append(scale_of(float(max(values.max(initial=0), -values.min(initial=0)))))
-        for start, stop in chunks(spec.size, BLOCK):
+        scales.append(choose_scale(float(max(values.max(initial=0), -values.min(initial=0)))))
+        for start, stop in split_into_chunks(spec.size, BLOCK):
             steps = values[start:stop].astype(np.float64) / scales[-1]
             integers[start:stop] = np.floor(steps + rng.random(stop - start, np.float32))
         rounded[spec.name] = integers.reshape(spec.shape)

@@ -2,17 +2,17 @@
 
 from edgetrain.contracts import Cohort, RoundTerms, RunRecord
 from edgetrain.federated.privacy.norm_limits import get_norm_limit
-from edgetrain.federated.schedules import client_rate
+from edgetrain.federated.schedules import get_client_rate
 
 
-def terms_of(run: RunRecord, cohort: Cohort) -> RoundTerms:
+def make_round_terms(run: RunRecord, cohort: Cohort) -> RoundTerms:
     """Return everything that a client must know about the cohort's round, with that round's learning rate and norm limit."""
     run_input = run.input
     return RoundTerms(
         run_id=run.run_id,
         round=cohort.round,
         task=run.task,
-        settings=run.client.model_copy(update={"learning_rate": client_rate(run, cohort), "schedule": None}),
+        settings=run.client.model_copy(update={"learning_rate": get_client_rate(run, cohort), "schedule": None}),
         number_format=cohort.number_format,
         max_examples=min(run_input.max_device_examples, run_input.max_examples),
         max_update_norm=get_norm_limit(run_input, cohort),

@@ -7,7 +7,7 @@ from edgetrain.federated.strategies.base import RATE, State, Strategy, Sums, sta
 from edgetrain.federated.strategies.bulyan import Bulyan
 from edgetrain.federated.strategies.checked import CheckedRule, CheckedStrategy
 from edgetrain.federated.strategies.client_sides import CLIENT_SIDES
-from edgetrain.federated.strategies.custom import own_strategy
+from edgetrain.federated.strategies.custom import load_custom_strategy
 from edgetrain.federated.strategies.fedadagrad import FedAdagrad
 from edgetrain.federated.strategies.fedadam import FedAdam
 from edgetrain.federated.strategies.fedavg import FedAvg
@@ -68,7 +68,7 @@ def get_strategy(settings: StrategySettings, server_learning_rate: float | None 
     """
     rate = settings.server_learning_rate if server_learning_rate is None else server_learning_rate
     if settings.name == CUSTOM_STRATEGY:
-        return own_strategy(code, {**(settings.settings or {}), RATE: rate})
+        return load_custom_strategy(code, {**(settings.settings or {}), RATE: rate})
     if settings.is_robust:
         return FedAvg(rate)
     arguments = {field: getattr(settings, field) for field in STRATEGY_DEFAULTS[settings.name]}
@@ -82,7 +82,7 @@ def get_rule(settings: StrategySettings, code: bytes = b"", round_number: int = 
     """Return the rule that the run's input names: one of `ROBUST_RULES`, or the user's own in `code`."""
     if settings.name == CUSTOM_STRATEGY:
         return CheckedRule(
-            own_strategy(code, {**(settings.settings or {}), RATE: settings.server_learning_rate}), round_number
+            load_custom_strategy(code, {**(settings.settings or {}), RATE: settings.server_learning_rate}), round_number
         )
     fields = STRATEGY_DEFAULTS[settings.name].keys() - {RATE}
     rule: Rule = RULES[settings.name](**{field: getattr(settings, field) for field in fields})

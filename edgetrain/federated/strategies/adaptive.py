@@ -21,8 +21,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.federated.strategies.base import State, Sums
-
-Float64 = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Float64
 
 
 @dataclass(frozen=True)

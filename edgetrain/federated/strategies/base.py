@@ -13,7 +13,7 @@ RATE: Final = "server_learning_rate"
 State = Mapping[str, npt.NDArray[np.float64]]
 
 
-def _no_auxiliary(group: str) -> npt.NDArray[np.float64]:
+def _refuse_auxiliary_group(group: str) -> npt.NDArray[np.float64]:
     raise KeyError(group)
 
 
@@ -38,7 +38,7 @@ class Sums:
     tensor: str = ""
     round: int = 1
     share: float | None = None
-    mean_of: Callable[[str], npt.NDArray[np.float64]] = _no_auxiliary
+    mean_of: Callable[[str], npt.NDArray[np.float64]] = _refuse_auxiliary_group
     shape: tuple[int, ...] = ()
 
     def mean(self) -> npt.NDArray[np.float64]:

@@ -12,9 +12,9 @@ It needs n >= 4 f + 3. A false update that is close to the others as a whole, bu
 import numpy as np
 
 from edgetrain.federated.strategies.base import Sums
-from edgetrain.federated.strategies.krum import Krum, scores
+from edgetrain.federated.strategies.krum import Krum, compute_krum_scores
 from edgetrain.federated.strategies.rule import Float32, Float64, Int64, steps
-from edgetrain.federated.tolerance import number_of
+from edgetrain.federated.tolerance import convert_share_to_count
 
 
 class Bulyan(Krum):
@@ -22,9 +22,9 @@ class Bulyan(Krum):
 
     def weigh(self, distances: Float64) -> Float64:
         """Choose n - 2 f updates, one after the other, with equal weights."""
-        liars, left = number_of(self.liars, len(distances)), np.arange(len(distances))
+        liars, left = convert_share_to_count(self.liars, len(distances)), np.arange(len(distances))
         for _ in range(len(distances) - 2 * liars):
-            left = np.delete(left, scores(distances[np.ix_(left, left)], liars).argmin())
+            left = np.delete(left, compute_krum_scores(distances[np.ix_(left, left)], liars).argmin())
         weights = np.ones(len(distances))
         weights[left] = 0
         return weights
@@ -32,7 +32,7 @@ class Bulyan(Krum):
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
         """Remove, 2 f times, the smallest or the largest value: whichever is further from the median."""
         values = np.sort(deltas, axis=0)
-        drops = min(2 * number_of(self.liars, len(weights)), len(values) - 1)
+        drops = min(2 * convert_share_to_count(self.liars, len(weights)), len(values) - 1)
         integers = steps(values, fraction_bits)
         twice_median = integers[(len(integers) - 1) // 2] + integers[len(integers) // 2]
         low, column = np.zeros(deltas.shape[1], np.int64), np.arange(deltas.shape[1])

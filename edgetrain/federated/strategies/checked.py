@@ -42,7 +42,7 @@ class CheckedStrategy:
         Raises:
             StrategyInvalid: it fails, or the state is not a mapping of arrays of the parameters' shape.
         """
-        state: State = called(self.file, self.strategy.init, params) if self.has("init") else {}
+        state: State = call_user_code(self.file, self.strategy.init, params) if self.has("init") else {}
         self._check_state(state, params)
         return state
 
@@ -54,10 +54,10 @@ class CheckedStrategy:
         """
         if not self.has("apply"):
             return FedAvg(getattr(self.strategy, RATE, 1.0)).apply(params, state, sums)
-        result = called(self.file, self.strategy.apply, params, state, sums)
+        result = call_user_code(self.file, self.strategy.apply, params, state, sums)
         if not isinstance(result, tuple) or len(result) != 2:
             raise StrategyInvalid(f"{self.file}: apply returns {type(result).__name__}: expected (params, state)")
-        next_params, next_state = self._like(params, result[0], "apply", "parameters"), result[1]
+        next_params, next_state = self._check_result(params, result[0], "apply", "parameters"), result[1]
         self._check_state(next_state, params)
         if next_state.keys() != state.keys():
             raise StrategyInvalid(
@@ -73,20 +73,20 @@ class CheckedStrategy:
         """
         if not self.has("apply_further"):
             return FedAvg(1.0).apply(values, {}, sums)[0]
-        return self._like(
-            values, called(self.file, self.strategy.apply_further, values, sums), "apply_further", "values"
+        return self._check_result(
+            values, call_user_code(self.file, self.strategy.apply_further, values, sums), "apply_further", "values"
         )
 
     def client_side(self) -> ClientSide:
         """Return the strategy's `client` and `own_model` methods, wrapped so that errors name the line of its file."""
-        own_model = partial(called, self.file, self.strategy.own_model) if self.has("own_model") else None
-        return ClientSide(partial(called, self.file, self.strategy.client), own_model, self.file)
+        own_model = partial(call_user_code, self.file, self.strategy.own_model) if self.has("own_model") else None
+        return ClientSide(partial(call_user_code, self.file, self.strategy.client), own_model, self.file)
 
-    def _like(self, params: Float32, following: Any, method: str, what: str) -> Float32:
+    def _check_result(self, params: Float32, following: Any, method: str, what: str) -> Float32:
         """Return `following`, the result of `method`, after checking that it is float32 with the shape of `params`."""
         if not isinstance(following, np.ndarray) or (following.dtype, following.shape) != (np.float32, params.shape):
             raise StrategyInvalid(
-                f"{self.file}: {method} returns {kind_of(following)} as the next {what}: expected {kind_of(params)}"
+                f"{self.file}: {method} returns {describe_array(following)} as the next {what}: expected {describe_array(params)}"
             )
         return following
 
@@ -96,7 +96,7 @@ class CheckedStrategy:
         for name, array in state.items():
             if np.shape(array) != params.shape:
                 raise StrategyInvalid(
-                    f"{self.file}: {name!r} of the state is {kind_of(array)}: expected the parameters' shape {list(params.shape)}"
+                    f"{self.file}: {name!r} of the state is {describe_array(array)}: expected the parameters' shape {list(params.shape)}"
                 )
 
 
@@ -119,7 +119,7 @@ class CheckedRule(Rule):
 
     def weigh(self, distances: Float64) -> Float64:
         """Return the user's weight for each update, after checking that none is negative and at least one is positive."""
-        shares = self._numbers("weigh", len(distances), distances)
+        shares = self._call_and_check("weigh", len(distances), distances)
         if shares.min() < 0 or not shares.any():
             raise StrategyInvalid(
                 f"{self.own.file}: weigh returns {shares.min()}: expected weights of 0 or more, and one above 0"
@@ -130,21 +130,21 @@ class CheckedRule(Rule):
         """Return the user's combination of `deltas` [updates, numbers], or their weighted mean if the rule has no `combine`."""
         if not self.own.has("combine"):
             return super().combine(deltas, weights, fraction_bits)
-        return self._numbers("combine", deltas.shape[1], deltas, weights, fraction_bits)
+        return self._call_and_check("combine", deltas.shape[1], deltas, weights, fraction_bits)
 
-    def _numbers(self, name: str, count: int, *arguments: Any) -> Float64:
+    def _call_and_check(self, name: str, count: int, *arguments: Any) -> Float64:
         """Call the user's method `name`, and return its result after checking that it is `count` finite numbers."""
         method, file = getattr(self.own.strategy, name), self.own.file
         wanted = {key: getattr(self, key) for key in ("round", "tensor") if key in inspect.signature(method).parameters}
-        result = called(file, partial(method, **wanted), *arguments)
+        result = call_user_code(file, partial(method, **wanted), *arguments)
         if not isinstance(result, np.ndarray) or result.shape != (count,) or result.dtype.kind not in "biuf":
-            raise StrategyInvalid(f"{file}: {name} returns {kind_of(result)}: expected float64 [{count}]")
+            raise StrategyInvalid(f"{file}: {name} returns {describe_array(result)}: expected float64 [{count}]")
         if not np.isfinite(result).all():
             raise StrategyInvalid(f"{file}: {name} returns NaN or an infinite value: expected numbers")
         return result.astype(np.float64)
 
 
-def called(file: str, function: Callable[..., Result], *arguments: Any) -> Result:
+def call_user_code(file: str, function: Callable[..., Result], *arguments: Any) -> Result:
     """Call a user's function, and convert its errors to `StrategyInvalid` with the line in `file`. Other Edgetrain errors pass through."""
     try:
         return function(*arguments)
@@ -157,7 +157,7 @@ def called(file: str, function: Callable[..., Result], *arguments: Any) -> Resul
         raise StrategyInvalid(f"{file}{line_of(error, file)}: {type(error).__name__}: {text}") from error
 
 
-def kind_of(value: Any) -> str:
+def describe_array(value: Any) -> str:
     """Describe a value for an error message: the dtype and shape of an array or a number, otherwise the name of its type."""
     if isinstance(value, np.ndarray | np.generic | int | float):
         return f"{np.asarray(value).dtype} {list(np.shape(value))}"

@@ -12,7 +12,7 @@ from edgetrain.contracts import ADAM, CUSTOM_STRATEGY, ClientHalf, ClientSetting
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
 from edgetrain.federated.strategies.checked import CheckedStrategy
 from edgetrain.federated.strategies.client import ClientSide
-from edgetrain.federated.strategies.custom import own_strategy, settings_of
+from edgetrain.federated.strategies.custom import load_custom_strategy, read_strategy_settings
 from edgetrain.federated.strategies.ditto import Ditto
 from edgetrain.federated.strategies.fednova import FedNova
 from edgetrain.federated.strategies.local_layers import LocalLayers
@@ -22,11 +22,11 @@ from edgetrain.federated.strategies.shared_moments import SharedMoments
 #: Built-in strategies that have a client side as well as a server side.
 CLIENT_SIDES: Final[dict[str, type[Any]]] = {"scaffold": Scaffold, "fednova": FedNova, "ditto": Ditto}
 #: Attributes of a strategy's class that are fields of `ClientHalf`.
-DECLARED: Final = ("further", "trainings", "has_state")
+DECLARED_ATTRIBUTES: Final = ("further", "trainings", "has_state")
 #: Groups of auxiliary tensors that Edgetrain uses itself.
-RESERVED: Final = (ADAM, "int8")
+RESERVED_GROUPS: Final = (ADAM, "int8")
 #: The largest number of layers that an error message lists.
-LISTED: Final = 40
+MAX_LISTED_LAYERS: Final = 40
 
 
 def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None) -> ClientHalf | None:
@@ -35,14 +35,18 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
     Raises:
         StrategyInvalid: its class declares something invalid, or something that only a client side can use.
     """
-    declared = {key: getattr(strategy.strategy, key) for key in DECLARED if hasattr(strategy.strategy, key)}
+    declared = {key: getattr(strategy.strategy, key) for key in DECLARED_ATTRIBUTES if hasattr(strategy.strategy, key)}
     if not strategy.has("client"):
         if unused := next((key for key in ("apply_further", "own_model") if strategy.has(key)), None):
             raise StrategyInvalid(f"{strategy.file} has {unused}: expected a method client, too")
         return None
     try:
         client_side = ClientHalf(
-            name=name, code=code, settings=settings_of(strategy), is_personal=strategy.has("own_model"), **declared
+            name=name,
+            code=code,
+            settings=read_strategy_settings(strategy),
+            is_personal=strategy.has("own_model"),
+            **declared,
         )
     except ValidationError as error:
         key = str(error.errors()[0]["loc"][0])
@@ -51,7 +55,7 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
         )
         raise StrategyInvalid(f"{strategy.file}: {key} is {declared.get(key)!r}: expected {expected}") from error
     for group, shape in client_side.further.items():
-        if group in RESERVED:
+        if group in RESERVED_GROUPS:
             raise StrategyInvalid(
                 f"{strategy.file}: further has {group!r}, which Edgetrain uses itself: expected another name"
             )
@@ -66,7 +70,7 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
     return client_side
 
 
-def describe_local(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
+def describe_local_layers(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
     """Describe a client side that keeps these layers on the clients. A layer is any part of a weight's path, and may have wildcards.
 
     Raises:
@@ -81,7 +85,9 @@ def describe_local(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
         if not found:
             known = list(dict.fromkeys(re.sub(r"[/.][^/.]*$", "", tensor.name) for tensor in spec.weights))
             listed = ", ".join(
-                known if len(known) <= LISTED else [*known[: LISTED // 2], "...", *known[-LISTED // 2 :]]
+                known
+                if len(known) <= MAX_LISTED_LAYERS
+                else [*known[: MAX_LISTED_LAYERS // 2], "...", *known[-MAX_LISTED_LAYERS // 2 :]]
             )
             raise InvalidRunInput(
                 f"local_layers has {layer!r}: expected layers of task {spec.task!r} that have weights: {listed}"
@@ -93,7 +99,7 @@ def describe_local(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
     return ClientHalf(name="local_layers", local=names, is_personal=True)
 
 
-def client_side_of(settings: ClientSettings, code: bytes = b"") -> ClientSide | None:
+def create_client_side(settings: ClientSettings, code: bytes = b"") -> ClientSide | None:
     """Return the client side of a run with these settings, or None. `code` is the source of a user's own strategy.
 
     Raises:
@@ -103,7 +109,7 @@ def client_side_of(settings: ClientSettings, code: bytes = b"") -> ClientSide | 
     if client_side is None:
         return CheckedStrategy(SharedMoments(), "shared_moments").client_side() if settings.shared_moments else None
     if client_side.name == CUSTOM_STRATEGY:
-        return own_strategy(code, client_side.settings).client_side()
+        return load_custom_strategy(code, client_side.settings).client_side()
     if client_side.name == "local_layers":
         strategy = LocalLayers(client_side.local)
     else:

@@ -12,57 +12,57 @@ from typing import Any, Final
 
 from edgetrain.errors import StrategyInvalid
 from edgetrain.federated.strategies.base import RATE
-from edgetrain.federated.strategies.checked import CheckedStrategy, called
+from edgetrain.federated.strategies.checked import CheckedStrategy, call_user_code
 
 #: Packages outside the standard library, and the modules of Edgetrain, that a strategy's file may import.
-IMPORTED: Final = {"numpy"}
+ALLOWED_PACKAGES: Final = {"numpy"}
 INTERFACES: Final = {f"edgetrain.federated.strategies.{name}" for name in ("base", "client", "rule")}
 #: A class with one of these methods is a strategy.
 METHODS: Final = ("apply", "client", "combine", "weigh")
 #: The maximum size of its source, in bytes.
-MOST_BYTES: Final = 100_000
+MAX_BYTES: Final = 100_000
 MODULE: Final = "own_strategy"
 
 
-def own_strategy(code: bytes, settings: Mapping[str, float], file: str = "the strategy") -> CheckedStrategy:
+def load_custom_strategy(code: bytes, settings: Mapping[str, float], file: str = "the strategy") -> CheckedStrategy:
     """Run the source `code`, and create the strategy that it defines. Omitted settings keep their defaults. `file` names it in errors.
 
     Raises:
         StrategyInvalid: the code fails, does not define exactly one strategy, or has other settings.
     """
-    cls = _class_in(code, file)
-    fields = _fields_of(cls)
+    cls = _load_strategy_class(code, file)
+    fields = _list_field_names(cls)
     given = {name: value for name, value in settings.items() if name in fields or name != RATE}
     unknown = next((name for name in given if name not in fields), None)
     if unknown is not None:
         raise StrategyInvalid(f"{file} has no setting {unknown!r}: expected one of {', '.join(fields) or 'none'}")
-    return CheckedStrategy(called(file, lambda: cls(**given)), file)
+    return CheckedStrategy(call_user_code(file, lambda: cls(**given)), file)
 
 
-def settings_of(strategy: CheckedStrategy) -> dict[str, float]:
+def read_strategy_settings(strategy: CheckedStrategy) -> dict[str, float]:
     """Return a strategy's settings by name.
 
     Raises:
         StrategyInvalid: a setting is not a number.
     """
-    found = {name: getattr(strategy.strategy, name) for name in _fields_of(type(strategy.strategy))}
+    found = {name: getattr(strategy.strategy, name) for name in _list_field_names(type(strategy.strategy))}
     for name, value in found.items():
         if isinstance(value, bool) or not isinstance(value, int | float):
             raise StrategyInvalid(f"{strategy.file}: {name} is {value!r}: expected a number, like all settings")
     return {name: float(value) for name, value in found.items()}
 
 
-def _fields_of(cls: type[Any]) -> list[str]:
+def _list_field_names(cls: type[Any]) -> list[str]:
     return [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
 
 
-def _class_in(code: bytes, file: str) -> type[Any]:
+def _load_strategy_class(code: bytes, file: str) -> type[Any]:
     """Run a strategy's source, and return the class that it defines."""
-    if len(code) > MOST_BYTES:
-        raise StrategyInvalid(f"{file} has {len(code):,} bytes: expected at most {MOST_BYTES:,}")
-    tree = called(file, ast.parse, code, file)
-    packages = (name.partition(".")[0] for name in _imported(tree) if name not in INTERFACES)
-    foreign = next((name for name in packages if name not in IMPORTED | sys.stdlib_module_names), None)
+    if len(code) > MAX_BYTES:
+        raise StrategyInvalid(f"{file} has {len(code):,} bytes: expected at most {MAX_BYTES:,}")
+    tree = call_user_code(file, ast.parse, code, file)
+    packages = (name.partition(".")[0] for name in _list_imports(tree) if name not in INTERFACES)
+    foreign = next((name for name in packages if name not in ALLOWED_PACKAGES | sys.stdlib_module_names), None)
     if foreign is not None:
         raise StrategyInvalid(
             f"{file} imports {foreign or 'a module next to it'}: expected only numpy and Python's own modules"
@@ -71,7 +71,7 @@ def _class_in(code: bytes, file: str) -> type[Any]:
     module = ModuleType(MODULE)
     sys.modules[MODULE] = module  # dataclasses look up the types of fields there
     # Everybody who can write to ModelsBucket can already replace the clients' programs.
-    called(file, lambda: exec(compile(tree, file, "exec"), vars(module)))  # noqa: S102
+    call_user_code(file, lambda: exec(compile(tree, file, "exec"), vars(module)))  # noqa: S102
     classes = [value for value in vars(module).values() if isinstance(value, type) and value.__module__ == MODULE]
     found = [cls for cls in classes if any(callable(getattr(cls, name, None)) for name in METHODS)]
     # A dataclass with both methods of the server comes first, so that it may have helpers with these names.
@@ -85,7 +85,7 @@ def _class_in(code: bytes, file: str) -> type[Any]:
     return found[0]
 
 
-def _imported(tree: ast.AST) -> Iterator[str]:
+def _list_imports(tree: ast.AST) -> Iterator[str]:
     """Return the module of each import; an empty name for a relative one."""
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):

@@ -13,7 +13,7 @@ from typing import ClassVar
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.federated.orthogonal import direction, matrix_shape
+from edgetrain.federated.orthogonal import get_matrix_shape, orthogonalise_momentum
 from edgetrain.federated.strategies.base import State, Sums
 from edgetrain.federated.strategies.fedadam import FedAdam
 
@@ -27,8 +27,8 @@ class FedMuon(FedAdam):
     def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
         """Return the next values of one tensor, computed in float64 and rounded once."""
         adam_params, next_state = super().apply(params, state, sums)
-        if (sides := matrix_shape(sums.shape)) is None:
+        if (sides := get_matrix_shape(sums.shape)) is None:
             return adam_params, next_state
         nesterov_momentum = (1 - self.beta_1) * sums.mean() + self.beta_1 * next_state.get("m", 0.0)
-        step = self.server_learning_rate * direction(nesterov_momentum.reshape(sides)).ravel()
+        step = self.server_learning_rate * orthogonalise_momentum(nesterov_momentum.reshape(sides)).ravel()
         return (step + params).astype(np.float32), next_state

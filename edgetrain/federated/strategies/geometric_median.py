@@ -21,7 +21,7 @@ from edgetrain.federated.strategies.rule import Float64, Rule, in_order
 SMOOTHING: Final = 1e-6
 #: The iteration ends when no weight changes by more than this fraction of the largest one, or after the maximum number of steps.
 PRECISION: Final = 1e-7
-MOST_STEPS: Final = 1000
+MAX_STEPS: Final = 1000
 
 
 class GeometricMedian(Rule):
@@ -32,7 +32,7 @@ class GeometricMedian(Rule):
     def weigh(self, distances: Float64) -> Float64:
         """Find the weights with which the mean is the geometric median."""
         weights = np.full(len(distances), 1 / len(distances))
-        for _ in range(MOST_STEPS):
+        for _ in range(MAX_STEPS):
             to_all = in_order(distances * weights)
             spread = in_order((to_all * weights)[None])
             closeness = 1 / np.maximum(SMOOTHING, np.sqrt(np.maximum(0, to_all - spread / 2)))

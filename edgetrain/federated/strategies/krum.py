@@ -15,7 +15,7 @@ from typing import ClassVar
 import numpy as np
 
 from edgetrain.federated.strategies.rule import Float64, Rule, in_order
-from edgetrain.federated.tolerance import number_of
+from edgetrain.federated.tolerance import convert_share_to_count
 
 
 @dataclass(frozen=True)
@@ -28,11 +28,11 @@ class Krum(Rule):
     def weigh(self, distances: Float64) -> Float64:
         """Choose one update."""
         weights = np.zeros(len(distances))
-        weights[scores(distances, number_of(self.liars, len(distances))).argmin()] = 1
+        weights[compute_krum_scores(distances, convert_share_to_count(self.liars, len(distances))).argmin()] = 1
         return weights
 
 
-def scores(distances: Float64, liars: int) -> Float64:
+def compute_krum_scores(distances: Float64, liars: int) -> Float64:
     """Return s(i) of each update. If n - f - 2 is below 1, only the closest other update counts."""
     others = max(1, len(distances) - liars - 2)
     return in_order(np.sort(distances, axis=1)[:, : 1 + others])  # the first is the update's distance to itself, 0

@@ -11,9 +11,9 @@ m = n - f - 2, the most for which Damaskinos et al.: "AggregaThor: Byzantine Mac
 
 import numpy as np
 
-from edgetrain.federated.strategies.krum import Krum, scores
+from edgetrain.federated.strategies.krum import Krum, compute_krum_scores
 from edgetrain.federated.strategies.rule import Float64
-from edgetrain.federated.tolerance import number_of
+from edgetrain.federated.tolerance import convert_share_to_count
 
 
 class MultiKrum(Krum):
@@ -21,7 +21,7 @@ class MultiKrum(Krum):
 
     def weigh(self, distances: Float64) -> Float64:
         """Choose n - f - 2 updates, with equal weights."""
-        liars, weights = number_of(self.liars, len(distances)), np.zeros(len(distances))
-        closest = np.argsort(scores(distances, liars), kind="stable")
+        liars, weights = convert_share_to_count(self.liars, len(distances)), np.zeros(len(distances))
+        closest = np.argsort(compute_krum_scores(distances, liars), kind="stable")
         weights[closest[: max(1, len(distances) - liars - 2)]] = 1
         return weights

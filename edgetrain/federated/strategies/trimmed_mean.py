@@ -9,7 +9,7 @@ With the deltas sorted, d_(1) <= ... <= d_(n), separately for each number of the
 from dataclasses import dataclass
 
 from edgetrain.federated.strategies.rule import Float32, Float64, Int64, Rule, mean_of_middle
-from edgetrain.federated.tolerance import number_of
+from edgetrain.federated.tolerance import convert_share_to_count
 
 
 @dataclass(frozen=True)
@@ -20,4 +20,4 @@ class TrimmedMean(Rule):
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:  # noqa: ARG002 (all weigh the same)
         """Return the mean of each column of `deltas`, without its smallest and largest values."""
-        return mean_of_middle(deltas, number_of(self.trim, len(deltas)), fraction_bits)
+        return mean_of_middle(deltas, convert_share_to_count(self.trim, len(deltas)), fraction_bits)

@@ -13,14 +13,27 @@ from dataclasses import dataclass
 from typing import Final, Literal, Protocol, TypeVar
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import NumberFormat, TensorSpec
 from edgetrain.errors import ObjectNotFound, UpdateMissing, UpdateOutOfBounds, UpdateRefused
-from edgetrain.federated.bounds import BLOCK, bound_of, check_kept, check_norm, check_values, norm_of, within
+from edgetrain.federated.bounds import (
+    BLOCK,
+    check_local_statistic,
+    check_norm,
+    check_values,
+    compute_norm,
+    compute_value_bound,
+    is_within_bound,
+)
 from edgetrain.federated.headers import ByteSource, Header, check_tensors, read_header
-from edgetrain.federated.sums.large_numbers import count_of, places, split, unit_of
-from edgetrain.federated.weights import CHUNK, ParameterReader, chunks
+from edgetrain.federated.sums.large_numbers import (
+    compute_split_unit,
+    count_wanted_parameters,
+    locate_wanted_tensors,
+    split_off_wholes,
+)
+from edgetrain.federated.weights import CHUNK, ParameterReader, split_into_chunks
+from edgetrain.support.array_types import Float32, Float64, Int64
 from edgetrain.support.at_once import map_at_once
 
 #: 1.5 * 2^52. Added to a float64 of magnitude below 2^51 it rounds half to even and leaves the integer in the low bits.
@@ -29,9 +42,6 @@ MAGIC_BITS: Final = int(MAGIC.view(np.int64))
 #: Parameters summed at once if reading does not wait, and small reads are therefore cheap: their sums stay in the processor's cache.
 CACHED_CHUNK: Final = 1 << 17
 
-Float32 = npt.NDArray[np.float32]
-Float64 = npt.NDArray[np.float64]
-Int64 = npt.NDArray[np.int64]
 Weighting = Literal["examples", "uniform"]
 #: A function with the arguments and the result of `add_scaled`.
 AddScaled = Callable[[Float32, np.float64, float, Int64, Float64], bool]
@@ -115,7 +125,7 @@ def add_scaled(delta: Float32, scale: np.float64, bound: float, total: Int64, sc
     """Compute `total += rint(delta * scale) + MAGIC_BITS`. Returns False as soon as an element is out of bounds."""
     for start in range(0, len(delta), BLOCK):
         block = delta[start : start + BLOCK]
-        if not within(block, bound):
+        if not is_within_bound(block, bound):
             return False
         contribution = scratch[: len(block)]
         np.copyto(contribution, block)  # faster than letting the product convert
@@ -143,14 +153,14 @@ def sum_updates(
     `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait, as with files. `add` may be a
     faster function that computes the same bits.
     """
-    opened, refused = _admitted(updates, rules, weighting, max(1, ahead))
+    opened, refused = _admit_updates(updates, rules, weighting, max(1, ahead))
     norms: list[float] = []
     checked = rules.max_norm is not None or bool(rules.statistics)
-    if checked or not _sum(opened, rules, sink, ahead, add):
+    if checked or not _write_sum(opened, rules, sink, ahead, add):
         if not checked:
             sink.restart()
-        opened, norms = _good(opened, refused, rules, ahead)
-        if not _sum(opened, rules, sink, ahead, add):
+        opened, norms = _select_valid(opened, refused, rules, ahead)
+        if not _write_sum(opened, rules, sink, ahead, add):
             raise RuntimeError("an update changed between two reads of one version")
     return TileSum(
         weight=sum(entry.weight for entry in opened),
@@ -167,34 +177,34 @@ def check_update(update: Update, rules: UpdateRules) -> None:
     Raises:
         UpdateRefused: the update would not count.
     """
-    for error in open_good([update], rules)[1]:
+    for error in open_valid_updates([update], rules)[1]:
         raise error
 
 
-def open_good(
+def open_valid_updates(
     updates: Sequence[Update], rules: UpdateRules, ahead: int = 0
 ) -> tuple[dict[str, Reader], list[UpdateRefused]]:
     """Read all updates once. Returns the valid ones by client, to be read again, and refuses those that `sum_updates` would refuse."""
-    opened, refused = _admitted(updates, rules, "uniform", max(1, ahead))
-    good, _ = _good(opened, refused, rules, ahead)
+    opened, refused = _admit_updates(updates, rules, "uniform", max(1, ahead))
+    good, _ = _select_valid(opened, refused, rules, ahead)
     return {entry.update.client: entry.reader for entry in good}, refused
 
 
 @dataclass(frozen=True, slots=True)
-class _Opened:
+class _OpenedUpdate:
     update: Update
     weight: int
     reader: Reader
 
     def check(self, rules: UpdateRules, ahead: int) -> float:
         """Read the whole update once, and return its norm. Raise for the first invalid tensor, or else for the norm."""
-        norm = norm_of(self._checked(rules, ahead))
+        norm = compute_norm(self._read_and_check(rules, ahead))
         check_norm(norm, rules.max_norm, client=self.update.client)
         return norm
 
-    def _checked(self, rules: UpdateRules, ahead: int) -> Iterator[Float32]:
+    def _read_and_check(self, rules: UpdateRules, ahead: int) -> Iterator[Float32]:
         """Yield the update in pieces, after checking each. A piece's memory is reused for the next one."""
-        batches = _batches(rules.specs)
+        batches = _group_chunks(rules.specs)
         reads = [(self.reader.read, batch[0][1], batch[-1][2] - batch[0][1]) for batch in batches]
         largest = max((count for *_, count in reads), default=0)
         with closing(read_ahead(reads, largest, ahead if len(reads) > 1 else 0)) as read:
@@ -203,18 +213,18 @@ class _Opened:
                 for name, start, stop in batch:
                     part = numbers[start - first : stop - first]
                     if name in rules.kept:
-                        check_kept(name, part, client=self.update.client)
-                    bound = bound_of(name, rules.statistics, rules.number_format, self.update.num_examples)
+                        check_local_statistic(name, part, client=self.update.client)
+                    bound = compute_value_bound(name, rules.statistics, rules.number_format, self.update.num_examples)
                     check_values(name, part, bound, is_statistic=name in rules.statistics, client=self.update.client)
                     yield part
 
 
-def _batches(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]]]:
+def _group_chunks(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]]]:
     """Divide each tensor into chunks, and group neighbours that fit into one read. A chunk is a name, a first parameter, and an end."""
     batches: list[list[tuple[str, int, int]]] = []
     first = 0
     for spec in specs:
-        for start, stop in chunks(spec.size, CHUNK):
+        for start, stop in split_into_chunks(spec.size, CHUNK):
             if not batches or first + stop - batches[-1][0][1] > CHUNK:
                 batches.append([])
             batches[-1].append((spec.name, first + start, first + stop))
@@ -222,15 +232,15 @@ def _batches(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]]]:
     return batches
 
 
-def _admitted(
+def _admit_updates(
     updates: Sequence[Update], rules: UpdateRules, weighting: Weighting, at_once: int
-) -> tuple[list[_Opened], list[UpdateRefused]]:
-    def look(update: Update) -> _Opened:
+) -> tuple[list[_OpenedUpdate], list[UpdateRefused]]:
+    def look(update: Update) -> _OpenedUpdate:
         header = read_header(update.source, client=update.client)
         reader = rules.open_reader(update, header, rules)
         if rules.admit is not None:
             rules.admit(header, update)
-        return _Opened(update, update.num_examples if weighting == "examples" else 1, reader)
+        return _OpenedUpdate(update, update.num_examples if weighting == "examples" else 1, reader)
 
     return open_updates(updates, rules.number_format, look, at_once)
 
@@ -258,9 +268,9 @@ def open_updates(
     return opened, [verdict for verdict in judged if isinstance(verdict, UpdateRefused)]
 
 
-def _good(
-    opened: Sequence[_Opened], refused: list[UpdateRefused], rules: UpdateRules, ahead: int
-) -> tuple[list[_Opened], list[float]]:
+def _select_valid(
+    opened: Sequence[_OpenedUpdate], refused: list[UpdateRefused], rules: UpdateRules, ahead: int
+) -> tuple[list[_OpenedUpdate], list[float]]:
     """Read each update completely. Returns the valid ones with their norms, and adds the others' errors to `refused`."""
     good, norms = [], []
     for entry in opened:
@@ -272,28 +282,32 @@ def _good(
     return good, norms
 
 
-def _sum(opened: Sequence[_Opened], rules: UpdateRules, sink: Sink, ahead: int, add: AddScaled) -> bool:
+def _write_sum(opened: Sequence[_OpenedUpdate], rules: UpdateRules, sink: Sink, ahead: int, add: AddScaled) -> bool:
     """Write the sum, and return True if all updates were valid. Otherwise the content of `sink` is invalid."""
     specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
-    unit = unit_of(number_format)
+    unit = compute_split_unit(number_format)
     bound = unit / 2 if statistics else number_format.max_abs_delta  # with statistics all was checked before
-    wholes = np.zeros(count_of(specs, statistics), np.int64)
+    wholes = np.zeros(count_wanted_parameters(specs, statistics), np.int64)
     parameters = sum(spec.size for spec in specs)
     chunk = CHUNK if ahead else min(CHUNK, CACHED_CHUNK)
     total = np.empty(min(chunk, parameters), np.int64)
     scratch = np.empty(min(BLOCK, parameters), np.float64)
     # The sum of all MAGIC_BITS that are added, subtracted in advance; modulo 2^64 like everything here.
     offset = np.uint64(-len(opened) * MAGIC_BITS % 2**64).view(np.int64)
-    reads = ((entry.reader.read, start, stop - start) for start, stop in chunks(parameters, chunk) for entry in opened)
+    reads = (
+        (entry.reader.read, start, stop - start)
+        for start, stop in split_into_chunks(parameters, chunk)
+        for entry in opened
+    )
     with closing(read_ahead(reads, len(total), ahead)) as parts:
-        for start, stop in chunks(parameters, chunk):
+        for start, stop in split_into_chunks(parameters, chunk):
             sums = total[: stop - start]
             sums[:] = offset
-            large = list(places(specs, statistics, start, stop))
+            large = list(locate_wanted_tensors(specs, statistics, start, stop))
             for entry in opened:
                 delta = next(parts)
                 for here, among_wholes in large:
-                    wholes[among_wholes] += entry.weight * split(delta[here], unit)
+                    wholes[among_wholes] += entry.weight * split_off_wholes(delta[here], unit)
                 scale = np.float64(entry.weight * 2.0**number_format.fraction_bits)
                 if not add(delta, scale, bound, sums, scratch):
                     return False

@@ -16,11 +16,11 @@ from edgetrain.errors import UpdateRefused
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.strategies.rule import Float32, Float64, Int64, Rule
-from edgetrain.federated.sums.aggregation import Reader, Sink, Update, UpdateRules, open_good
-from edgetrain.federated.sums.distances import MOST_NUMBERS, squared_distances
-from edgetrain.federated.sums.large_numbers import places, spans
-from edgetrain.federated.sums.number_format import exponent
-from edgetrain.federated.weights import chunks
+from edgetrain.federated.sums.aggregation import Reader, Sink, Update, UpdateRules, open_valid_updates
+from edgetrain.federated.sums.distances import MAX_NUMBERS, compute_squared_distances
+from edgetrain.federated.sums.large_numbers import locate_tensors, locate_wanted_tensors
+from edgetrain.federated.sums.number_format import compute_exact_log2
+from edgetrain.federated.weights import split_into_chunks
 
 #: Numbers of all updates that are in memory together: 128 MiB.
 NUMBERS_AT_ONCE: Final = 1 << 25
@@ -42,21 +42,21 @@ def combine_updates(
         The clients whose updates are valid, and the errors of the others.
     """
     specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
-    good, refused = open_good(updates, rules, ahead)
+    good, refused = open_valid_updates(updates, rules, ahead)
     readers = [good[client] for client in sorted(good)]
     if not readers:
-        for start, stop in chunks(len(parameters)):
+        for start, stop in split_into_chunks(len(parameters)):
             sink.write(memoryview(bytes(8 * (stop - start))))
         return set(good), refused
-    weights = _weights(readers, specs, number_format, rule, statistics)
+    weights = _weigh_updates(readers, specs, number_format, rule, statistics)
     if not statistics:  # updates without a weight need not be read again
         readers = [reader for reader, weight in zip(readers, weights.tolist(), strict=True) if weight]
-    for first, held in _ranges(readers, parameters):
-        for name, span in spans(specs, first, first + held.shape[1]):
-            for start, stop in chunks(span.stop - span.start, BLOCK):
+    for first, held in _read_ranges(readers, parameters):
+        for name, span in locate_tensors(specs, first, first + held.shape[1]):
+            for start, stop in split_into_chunks(span.stop - span.start, BLOCK):
                 deltas = held[:, span.start + start : span.start + stop]
                 if name in statistics:
-                    combined = _median(deltas)
+                    combined = _compute_median(deltas)
                 else:
                     chosen = deltas if len(deltas) < len(weights) or weights.all() else deltas[weights > 0]
                     combined = rule.for_tensor(name).combine(chosen, weights, number_format.fraction_bits)
@@ -64,7 +64,7 @@ def combine_updates(
     return set(good), refused
 
 
-class Ranges:
+class ConcatenatedSource:
     """A `ByteSource` that consists of several sources, one after the other."""
 
     def __init__(self, parts: Sequence[ByteSource]) -> None:
@@ -81,7 +81,7 @@ class Ranges:
             first += part.size
 
 
-def _weights(
+def _weigh_updates(
     readers: Sequence[Reader],
     specs: Sequence[TensorSpec],
     number_format: NumberFormat,
@@ -94,26 +94,28 @@ def _weights(
     fraction_bits = number_format.fraction_bits
 
     def read_without_statistics() -> Iterator[Float32]:
-        for start, deltas in _ranges(readers, range(sum(spec.size for spec in specs))):
-            for part, _ in places(specs, statistics, start, start + deltas.shape[1]):
+        for start, deltas in _read_ranges(readers, range(sum(spec.size for spec in specs))):
+            for part, _ in locate_wanted_tensors(specs, statistics, start, start + deltas.shape[1]):
                 deltas[:, part] = 0
             yield deltas
 
-    shares = rule.weigh(squared_distances(read_without_statistics(), len(readers), fraction_bits))
+    shares = rule.weigh(compute_squared_distances(read_without_statistics(), len(readers), fraction_bits))
     bits_of_sum = (
-        (len(readers) - 1).bit_length() + fraction_bits + exponent(number_format.max_abs_delta, "max_abs_delta")
+        (len(readers) - 1).bit_length()
+        + fraction_bits
+        + compute_exact_log2(number_format.max_abs_delta, "max_abs_delta")
     )
     largest = 2.0 ** min(WEIGHT_BITS, 62 - bits_of_sum)
     weights: Int64 = np.rint(shares / shares.max() * largest).astype(np.int64)
     return weights
 
 
-def _ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple[int, Float32]]:
+def _read_ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple[int, Float32]]:
     """Yield each range's first index, and all updates' values in it, [updates, numbers]. The array is reused for the next range."""
-    size = max(1, min(MOST_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
+    size = max(1, min(MAX_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:
-        for start, stop in chunks(len(parameters), size):
+        for start, stop in split_into_chunks(len(parameters), size):
             first, deltas = parameters.start + start, held[:, : stop - start]
             list(pool.map(_read, readers, repeat(first), deltas))
             yield first, deltas
@@ -123,7 +125,7 @@ def _read(reader: Reader, first: int, into: Float32) -> None:
     reader.read(first, into)
 
 
-def _median(deltas: Float32) -> Float64:
+def _compute_median(deltas: Float32) -> Float64:
     """Return the median of each column. A median of 0 is never negative, whichever of the two zeros is in the middle."""
     middle = np.sort(deltas, axis=0).astype(np.float64)
     median: Float64 = (middle[(len(middle) - 1) // 2] + middle[len(middle) // 2]) / 2 + 0.0

@@ -12,14 +12,13 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import NumberFormat, TensorSpec
+from edgetrain.support.array_types import Float32, Int64
 
-Float32 = npt.NDArray[np.float32]
-Int64 = npt.NDArray[np.int64]
 #: Largest whole of a client, times its examples: a sum over the largest cohort stays inside int64.
 LARGEST_WHOLE: Final = 2.0**49
 
 
-def unit_of(number_format: NumberFormat) -> float:
+def compute_split_unit(number_format: NumberFormat) -> float:
     """Return the unit by which a moving mean or variance is split into a whole (a number of units) and a rest.
 
     It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point steps.
@@ -27,27 +26,27 @@ def unit_of(number_format: NumberFormat) -> float:
     return 2 * max(number_format.max_abs_delta, 2.0**-number_format.fraction_bits)
 
 
-def steps_of_unit(number_format: NumberFormat) -> int:
+def count_steps_per_unit(number_format: NumberFormat) -> int:
     """Return how many fixed-point steps of 2^-f make up the unit of `compute_split_unit`."""
-    return int(unit_of(number_format) * 2.0**number_format.fraction_bits)
+    return int(compute_split_unit(number_format) * 2.0**number_format.fraction_bits)
 
 
-def split(part: Float32, unit: float) -> Int64:
+def split_off_wholes(part: Float32, unit: float) -> Int64:
     """Return `part` rounded to whole units, and leave the remainders in `part`. Both are exact, because `unit` is a power of two."""
     wholes: Float32 = np.rint(part / np.float32(unit))
     part -= wholes * np.float32(unit)
     return wholes.astype(np.int64)
 
 
-def joined(rests: Int64, wholes: Int64, number_format: NumberFormat) -> Int64 | npt.NDArray[np.float64]:
+def join_rests_and_wholes(rests: Int64, wholes: Int64, number_format: NumberFormat) -> Int64 | npt.NDArray[np.float64]:
     """Return the fixed-point sums `rests + wholes * steps per unit`: int64 if all wholes are zero, otherwise float64, rounded once."""
     if not wholes.any():
         return rests
-    steps, pairs = steps_of_unit(number_format), zip(rests.tolist(), wholes.tolist(), strict=True)
+    steps, pairs = count_steps_per_unit(number_format), zip(rests.tolist(), wholes.tolist(), strict=True)
     return np.array([float(rest + whole * steps) for rest, whole in pairs])
 
 
-def places(
+def locate_wanted_tensors(
     specs: Sequence[TensorSpec], wanted: Collection[str], start: int, stop: int
 ) -> Iterator[tuple[slice, slice]]:
     """Yield two slices for each tensor in `wanted` that overlaps the model's parameters `start` to `stop`.
@@ -65,7 +64,7 @@ def places(
         before += spec.size
 
 
-def spans(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
+def locate_tensors(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
     """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`, and the overlap relative to `start`."""
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True):
         low, high = max(end - spec.size, start), min(end, stop)
@@ -73,6 +72,6 @@ def spans(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[
             yield spec.name, slice(low - start, high - start)
 
 
-def count_of(specs: Sequence[TensorSpec], wanted: Collection[str]) -> int:
+def count_wanted_parameters(specs: Sequence[TensorSpec], wanted: Collection[str]) -> int:
     """Return the number of parameters of the wanted tensors."""
     return sum(spec.size for spec in specs if spec.name in wanted)

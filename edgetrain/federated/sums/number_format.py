@@ -12,18 +12,18 @@ from math import frexp
 
 from edgetrain.contracts import NumberFormat
 
-MOST_FRACTION_BITS = 28
+MAX_FRACTION_BITS = 28
 
 
-def choose(cohort_size: int, max_abs_delta: float, max_examples: int) -> NumberFormat:
+def choose_number_format(cohort_size: int, max_abs_delta: float, max_examples: int) -> NumberFormat:
     """Return the most precise fixed-point format in which the sum of a cohort's updates cannot overflow.
 
     Raises:
         ValueError: `max_abs_delta` or `max_examples` is not a power of two, or together they leave no fraction bits.
     """
-    bound, weight = exponent(max_abs_delta, "max_abs_delta"), exponent(max_examples, "max_examples")
+    bound, weight = compute_exact_log2(max_abs_delta, "max_abs_delta"), compute_exact_log2(max_examples, "max_examples")
     cohort = (cohort_size - 1).bit_length()  # ceil(log2 N)
-    bits = min(MOST_FRACTION_BITS, 62 - cohort - weight - bound, 50 - weight - bound)
+    bits = min(MAX_FRACTION_BITS, 62 - cohort - weight - bound, 50 - weight - bound)
     if bits < 1:
         raise ValueError(
             f"max_abs_delta is {max_abs_delta!r} and max_examples {max_examples}: with {cohort_size} clients, they leave no "
@@ -34,7 +34,7 @@ def choose(cohort_size: int, max_abs_delta: float, max_examples: int) -> NumberF
     )
 
 
-def exponent(value: float, name: str) -> int:
+def compute_exact_log2(value: float, name: str) -> int:
     """Return the base-2 logarithm of a power of two. `name` is what the error calls the value.
 
     Raises:

@@ -14,13 +14,13 @@ from edgetrain.contracts.privacy.masks import too_few_masked
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.masking.checks import find_context_mismatch
+from edgetrain.support.array_types import Int64
 
-Int64 = npt.NDArray[np.int64]
 Uint64 = npt.NDArray[np.uint64]
-BYTES: Final = 8
+BYTES_PER_NUMBER: Final = 8
 
 
-def encoded(
+def pack_tally(
     numbers: npt.NDArray[np.int64] | npt.NDArray[np.uint64], seed: str | None = None, context: str | None = None
 ) -> Tally:
     """Return a tally with `numbers` in base64. A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks."""
@@ -28,7 +28,7 @@ def encoded(
 
 
 @dataclass(frozen=True)
-class Summed:
+class TallySum:
     """The `total` of the tallies of `clients`, or `why` there is none. `left_out` has the reason for each client whose tally is invalid."""
 
     total: Int64 | None
@@ -37,13 +37,13 @@ class Summed:
     why: str | None = None
 
 
-def sum_of(
+def sum_tallies(
     tallies: Mapping[str, Tally],
     size: int,
     terms: SiteTerms | Measuring,
     keeper: MaskKeeper | None,
     contradiction_in: Callable[[Int64], str | None] = lambda _: None,
-) -> Summed:
+) -> TallySum:
     """Add the valid tallies, and remove their masks.
 
     Args:
@@ -56,57 +56,61 @@ def sum_of(
     Raises:
         MasksRefused: the keeper has already answered for other clients.
     """
-    decoded = {client: _decoded(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
+    decoded = {client: _decode_tally(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
     left_out = {client: reason for client, reason in decoded.items() if isinstance(reason, str)}
     numbers = {client: values for client, values in decoded.items() if not isinstance(values, str)}
     if not numbers:
-        return Summed(None, (), left_out, "no tally is valid")
+        return TallySum(None, (), left_out, "no tally is valid")
     total = np.zeros(size, np.uint64)
     if isinstance(terms, SiteTerms) and isinstance(terms.masks, PeerMasks):
-        if (why := _uncancelled({site: tallies[site] for site in numbers}, terms)) is not None:
-            return Summed(None, tuple(numbers), left_out, why)
+        if (why := _explain_uncancelled_masks({site: tallies[site] for site in numbers}, terms)) is not None:
+            return TallySum(None, tuple(numbers), left_out, why)
     elif isinstance(terms.masks, Masks):
         if keeper is None:
-            return Summed(None, tuple(numbers), left_out, "the deployment no longer has a mask keeper")
+            return TallySum(None, tuple(numbers), left_out, "the deployment no longer has a mask keeper")
         seeds = {client: tallies[client].seed or "" for client in numbers}
         try:
-            masks = _masks(keeper, terms, seeds, size)
+            masks = _fetch_mask_sum(keeper, terms, seeds, size)
         except MasksRefused:  # the keeper does not count a question with a seed that it cannot open
-            for client in keeper.unreadable(SeedsQuestion(**_asked(terms), seeds=seeds)):
+            for client in keeper.unreadable(SeedsQuestion(**_make_question_fields(terms), seeds=seeds)):
                 del seeds[client], numbers[client]
                 left_out[client] = "the mask keeper cannot decrypt its tally's seed"
-            masks = _masks(keeper, terms, seeds, size)
+            masks = _fetch_mask_sum(keeper, terms, seeds, size)
         if masks is None:
-            return Summed(None, tuple(numbers), left_out, too_few_masked(len(numbers), terms.masks.fewest))
+            return TallySum(None, tuple(numbers), left_out, too_few_masked(len(numbers), terms.masks.fewest))
         total -= masks
     for values in numbers.values():
         total += values
     if (wrong := contradiction_in(total.view(np.int64))) is not None:
-        return Summed(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {wrong}")
-    return Summed(total.view(np.int64), tuple(numbers), left_out)
+        return TallySum(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {wrong}")
+    return TallySum(total.view(np.int64), tuple(numbers), left_out)
 
 
-def _uncancelled(tallies: Mapping[str, Tally], terms: SiteTerms) -> str | None:
+def _explain_uncancelled_masks(tallies: Mapping[str, Tally], terms: SiteTerms) -> str | None:
     """Return why the masks of peers do not cancel in the sum of these tallies, or None if they do."""
     if missing := [site for site in terms.sites if site not in tallies]:
         return f"the sites mask against each other, so a sum needs all their tallies, and there is none of {', '.join(missing)}"
     return find_context_mismatch({site: tally.context for site, tally in tallies.items()})
 
 
-def _masks(keeper: MaskKeeper, terms: SiteTerms | Measuring, seeds: dict[str, str], size: int) -> Uint64 | None:
+def _fetch_mask_sum(
+    keeper: MaskKeeper, terms: SiteTerms | Measuring, seeds: dict[str, str], size: int
+) -> Uint64 | None:
     """Ask the mask keeper for the sum of the masks with these seeds. Return None if there are no masks, or too few seeds."""
     if terms.masks is None or len(seeds) < terms.masks.fewest:
         return None
-    return np.frombuffer(keeper.masks(SumQuestion(**_asked(terms), seeds=seeds, first=0, count=size)), "<u8")
+    return np.frombuffer(
+        keeper.masks(SumQuestion(**_make_question_fields(terms), seeds=seeds, first=0, count=size)), "<u8"
+    )
 
 
-def _asked(terms: SiteTerms | Measuring) -> Mapping[str, Any]:
+def _make_question_fields(terms: SiteTerms | Measuring) -> Mapping[str, Any]:
     """Return the fields that all questions to the mask keeper about these tallies have in common."""
     masks = {} if terms.masks is None else terms.masks.model_dump(include={"nonce", "fewest", "version"})
-    return {"run_id": terms.run_id, "round": terms.round, "masked_bytes": BYTES, **masks}
+    return {"run_id": terms.run_id, "round": terms.round, "masked_bytes": BYTES_PER_NUMBER, **masks}
 
 
-def _decoded(
+def _decode_tally(
     tally: Tally, size: int, masks: Masks | PeerMasks | None, contradiction_in: Callable[[Int64], str | None]
 ) -> Uint64 | str:
     """Return a tally's numbers, or why it is invalid."""
@@ -114,8 +118,8 @@ def _decoded(
         body = base64.b64decode(tally.numbers, validate=True)
     except binascii.Error:
         return "its tally is not base64"
-    if len(body) != BYTES * size:
-        return f"its tally has {len(body)} bytes: expected {BYTES * size}"
+    if len(body) != BYTES_PER_NUMBER * size:
+        return f"its tally has {len(body)} bytes: expected {BYTES_PER_NUMBER * size}"
     if (tally.seed is not None, tally.context is not None) != (isinstance(masks, Masks), isinstance(masks, PeerMasks)):
         return "its tally has a mask: expected none" if masks is None else "its tally has no mask: expected one"
     numbers = np.frombuffer(body, "<u8")

@@ -17,7 +17,7 @@ FRACTION: Final = 156
 LARGEST: Final = 2 ** (WIDTH * BITS - FRACTION)
 
 
-def digits_of(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
+def encode_digits(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
     """Convert numbers to wide fixed point: a flat array with `WIDTH` digits for each, the lowest first.
 
     Raises:
@@ -35,7 +35,7 @@ def digits_of(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
     return np.array(digits, np.int64)
 
 
-def numbers_in(digits: npt.NDArray[np.int64]) -> list[Fraction]:
+def decode_digits(digits: npt.NDArray[np.int64]) -> list[Fraction]:
     """Convert digits from `encode_digits` back to numbers. A sum of such arrays gives the sums of their numbers."""
     return [
         Fraction(sum(digit << BITS * place for place, digit in enumerate(row)), 2**FRACTION)
@@ -43,17 +43,17 @@ def numbers_in(digits: npt.NDArray[np.int64]) -> list[Fraction]:
     ]
 
 
-def sum_of(values: npt.NDArray[np.float64]) -> Fraction:
+def compute_sum(values: npt.NDArray[np.float64]) -> Fraction:
     """Return the sum of at least one finite number."""
-    return len(values) * _mean(values)
+    return len(values) * _compute_mean(values)
 
 
-def products_of(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
+def compute_sum_of_products(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
     """Return the dot product of two arrays of finite numbers, precisely enough to derive a small variance around a large mean."""
-    means = _mean(one), _mean(other)
+    means = _compute_mean(one), _compute_mean(other)
     return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))
 
 
-def _mean(values: npt.NDArray[np.float64]) -> Fraction:
+def _compute_mean(values: npt.NDArray[np.float64]) -> Fraction:
     """Return the mean, which is exact if all values are equal."""
     return Fraction(float(values[0] + (values - values[0]).mean()))

@@ -16,7 +16,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.quality import Verdict
 from edgetrain.judging.verdicts import verdict_of
-from edgetrain.reporting.picture_files import read_pictures
+from edgetrain.reporting.picture_files import read_images
 from edgetrain.stores.base import ObjectStore, find_record, read_record
 from edgetrain.stores.central.jobs import Jobs, JobUsage
 
@@ -113,5 +113,5 @@ def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> Trainin
         manifest=manifest,
         spec=spec,
         job=jobs.usage(record.job_name),
-        pictures={} if scored is None else read_pictures(stores.data, data, scored),
+        pictures={} if scored is None else read_images(stores.data, data, scored),
     )

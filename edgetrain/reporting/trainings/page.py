@@ -42,7 +42,7 @@ def training_report(facts: TrainingFacts) -> str:
         heading,
         {name: title for name, (title, _) in present.items()},
         [body for _, body in present.values()],
-        has_pictures=True,
+        has_images=True,
     )
 
 
@@ -52,7 +52,7 @@ def _pictures(facts: TrainingFacts) -> Markup | None:
         return None
     if isinstance(scored.quality, Assessment):
         return worst_examples(scored.quality, facts.pictures)
-    return seen_pictures.seen(scored.pictures, scored.pictures_of, facts.pictures, facts.labels)
+    return seen_pictures.seen(scored.pictures, scored.images_of, facts.pictures, facts.labels)
 
 
 def _lead(facts: TrainingFacts) -> str:

@@ -9,7 +9,7 @@ from edgetrain.reporting.charts import Chart, Line, draw, thinned
 from edgetrain.reporting.costs import Cost
 from edgetrain.reporting.markup import Markup, element, facts_list, folded, table
 from edgetrain.reporting.reproduce import import_commands
-from edgetrain.reporting.sections import MOST_ROUNDS, section
+from edgetrain.reporting.sections import MAX_ROUNDS, section
 from edgetrain.reporting.trainings.facts import TrainingFacts
 from edgetrain.reporting.trainings.reproduce import train_command
 from edgetrain.reporting.work import command, cost_table, pairs
@@ -84,7 +84,7 @@ def learning(facts: TrainingFacts) -> Markup | None:
                 ["epoch", *(name.replace("_", " ") for name in names)],
                 [
                     [number, *(_figure(name, metrics.get(name)) for name in names)]
-                    for number, metrics in thinned(list(enumerate(history, 1)), MOST_ROUNDS)
+                    for number, metrics in thinned(list(enumerate(history, 1)), MAX_ROUNDS)
                 ],
                 numbers=range(len(names) + 1),
             ),

@@ -12,7 +12,7 @@ from edgetrain.rounds.participants.functions import Functions
 from edgetrain.rounds.participants.sites import Sites
 
 #: The kind in a receipt -> the participants that send it.
-KINDS: Final[dict[ClientKind, type[Participants]]] = {
+PARTICIPANTS_BY_KIND: Final[dict[ClientKind, type[Participants]]] = {
     "lambda": Functions,
     "device": Devices,
     "browser": Devices,
@@ -20,13 +20,13 @@ KINDS: Final[dict[ClientKind, type[Participants]]] = {
 }
 
 
-def participants_of(run: RunRecord) -> tuple[Participants, ...]:
+def list_participants(run: RunRecord) -> tuple[Participants, ...]:
     """Return a run's kinds of clients, in the order of their updates. Functions are always the first, though there may be none."""
     if run.input.sites:
         return Functions(run), Sites(run)
     return (Functions(run), Devices(run)) if run.input.devices else (Functions(run),)
 
 
-def awaited_in(run: RunRecord) -> Participants:
+def get_awaited_participants(run: RunRecord) -> Participants:
     """Return the kind of client that a round waits for: the run's sites or devices if it has any, or else its Lambda functions."""
-    return participants_of(run)[-1]
+    return list_participants(run)[-1]

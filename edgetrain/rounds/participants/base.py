@@ -38,7 +38,7 @@ REQUESTS_AT_ONCE: Final = 16
 
 
 @dataclass(frozen=True)
-class Invited:
+class InvitationResult:
     """The result of inviting clients: how many could join the round, and whether there is no client left to wait for."""
 
     available: int
@@ -46,7 +46,7 @@ class Invited:
 
 
 @dataclass(frozen=True)
-class Collected:
+class CollectedUpdates:
     """A round's updates so far: a receipt or a refusal for each, the number of tickets issued, and the outcome of each site's work."""
 
     verdicts: tuple[Receipt | Refusal, ...]
@@ -75,7 +75,7 @@ class Collected:
 
 
 @dataclass(frozen=True)
-class Reports:
+class MetricReports:
     """The clients' evaluations of one model, by client: `tallies` (counts to be summed into metrics) and sites' `own` metrics.
 
     `terms` is the request that they answer, and `why_none` is the reason to show if no client has sent a tally.
@@ -99,26 +99,30 @@ class Participants(ABC):
         self.run = run
 
     @abstractmethod
-    def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
         """Offer the round's work to the clients. It is called again when an execution resumes the run."""
 
     @abstractmethod
-    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Accept or refuse each update that has arrived. The round stays open."""
 
     @abstractmethod
-    def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
         """Stop accepting updates, and return the final receipts and refusals. `first` is the earlier result of `collect`."""
 
     @abstractmethod
-    def total_weight(self, weight: int) -> int | None:
+    def compute_total_weight(self, weight: int) -> int | None:
         """Return the weight of all clients of the run, or None if it is unknown. `weight` is that of a round's updates."""
 
-    def absence(self, own: Collected) -> str:
+    def describe_absence(self, own: CollectedUpdates) -> str:
         """Explain, for a quorum error, why clients are missing without a refusal, or return "". `own` is the result of `collect`."""
         return ""
 
-    def require_quorum(self, own: Collected, number: int) -> None:  # noqa: B027
+    def require_quorum(self, own: CollectedUpdates, number: int) -> None:  # noqa: B027
         """Raise `QuorumNotReached` if this kind has a separate quorum, and its `own` accepted updates in round `number` are too few."""
 
     @property
@@ -126,16 +130,16 @@ class Participants(ABC):
         """Return how long the state machine waits without a heartbeat: half of the whole wait."""
         return -(-self.run.input.device_wait_seconds // 2)
 
-    def last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+    def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
         """Return the round and the time limit for the clients' evaluation of the final model, or None if they do not evaluate it."""
         return None
 
-    def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
+    def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
         """Return the evaluations that the clients sent in a sealed round. With `request.is_last`, end and read the final evaluation."""
         raise NotImplementedError(f"{type(self).__name__} report no metrics")
 
 
-def judged(
+def judge_receipt(
     stores: RoundStores, cohort: Cohort, member: ClientData | None, receipt: Receipt, checked: Mapping[str, Receipt]
 ) -> Receipt | Refusal:
     """Return the receipt if it matches the stored update, or else a refusal.
@@ -150,7 +154,7 @@ def judged(
     return receipt
 
 
-def at_once(stores: RoundStores) -> int:
+def choose_concurrency(stores: RoundStores) -> int:
     """Return how many receipts are checked concurrently."""
     return REQUESTS_AT_ONCE if stores.runs.ahead else 1
 

@@ -17,9 +17,15 @@ from edgetrain.contracts.tickets import place_of
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import invitations
 from edgetrain.fleet.pace import Census
-from edgetrain.rounds.participants.base import Collected, Invited, Participants, Reports, at_once
-from edgetrain.rounds.participants.measuring import measuring_among, measuring_for
-from edgetrain.rounds.participants.remote import collect_tickets, most_rounds, open_round, read_tickets
+from edgetrain.rounds.participants.base import (
+    CollectedUpdates,
+    InvitationResult,
+    MetricReports,
+    Participants,
+    choose_concurrency,
+)
+from edgetrain.rounds.participants.measuring import build_measuring_request, select_measuring_receipts
+from edgetrain.rounds.participants.remote import build_open_round, collect_tickets, get_max_device_rounds, read_tickets
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.fleet.sites import Wake
@@ -31,42 +37,44 @@ class Devices(Participants):
 
     are_known_to_run = False
 
-    def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
         """Open the round unless it is sealed. With `request.is_last`, open the final evaluation if enough devices can take part."""
         run, number = self.run, request.round
-        available = _available(stores, run, number, now)
-        goal = self._tallies_to_await(stores, number) if request.is_last else None
+        available = _estimate_available_devices(stores, run, number, now)
+        goal = self._count_expected_tallies(stores, number) if request.is_last else None
         if goal == 0 or (goal is None and stores.state_table.is_sealed(run.run_id, number)):
-            return Invited(available, is_done=True)
-        row = open_round(stores, run, request, available, now)
+            return InvitationResult(available, is_done=True)
+        row = build_open_round(stores, run, request, available, now)
         if run.devices_report:
             is_last_round = goal is None and number >= stores.state_table.run(run.run_id).rounds
-            measuring = measuring_for(run, number, request.work, is_last_round=is_last_round)
+            measuring = build_measuring_request(run, number, request.work, is_last_round=is_last_round)
             row = row.model_copy(update={"measuring": measuring})
         if goal is not None:
             deadline = row.deadline if run.input.is_evaluation else now + self.silence_seconds
             row = row.model_copy(update={"goal": goal, "deadline": deadline})
         opened = stores.tickets.open(row)
-        return Invited(available, is_done=opened.closed or opened.received >= opened.round.goal)
+        return InvitationResult(available, is_done=opened.closed or opened.received >= opened.round.goal)
 
-    def _tallies_to_await(self, stores: RoundStores, number: int) -> int:
+    def _count_expected_tallies(self, stores: RoundStores, number: int) -> int:
         """Return how many devices the final evaluation waits for: 0 if it is done, or if they are too few for secure aggregation."""
         if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
             return 0
         if self.run.input.is_evaluation:
             return self.run.input.most_updates
-        able = len(self._able_in(stores, number))
+        able = len(self._read_measuring_receipts(stores, number))
         return able if self.run.masks is None or able >= self.run.masks.fewest else 0
 
-    def _able_in(self, stores: RoundStores, number: int) -> list[Receipt]:
+    def _read_measuring_receipts(self, stores: RoundStores, number: int) -> list[Receipt]:
         """Return the receipts of the devices in sealed round `number` whose evaluations are summed."""
         sealed = read_record(stores.runs, keys.sealed_round(self.run.run_id, number), SealedRound)
-        return measuring_among(sealed.accepted)
+        return select_measuring_receipts(sealed.accepted)
 
-    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         return collect_tickets(stores, cohort, {})
 
-    def absence(self, own: Collected) -> str:
+    def describe_absence(self, own: CollectedUpdates) -> str:
         given, silent = self.run.input, own.tickets - len(own.verdicts)
         if not own.tickets:
             turnout = "no device or browser came"
@@ -81,7 +89,7 @@ class Devices(Participants):
             f"{self.run.task}` prints on the devices, and resume the run when they are ready"
         )
 
-    def require_quorum(self, own: Collected, number: int) -> None:
+    def require_quorum(self, own: CollectedUpdates, number: int) -> None:
         accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
         if accepted < wanted:
             raise QuorumNotReached(
@@ -89,41 +97,45 @@ class Devices(Participants):
                 "more of them are online"
             )
 
-    def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
         """Close the round's counter of updates. Receipts that arrived since `collect` still count."""
         counted = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
         return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, counted)
 
-    def total_weight(self, weight: int) -> int | None:
+    def compute_total_weight(self, weight: int) -> int | None:
         """Return None: the whole population of devices is unknown."""
         return None
 
-    def last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+    def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
         """Return the final evaluation, if devices report metrics. Its time limit is the heartbeat timeout of a round."""
         return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
 
-    def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
+    def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
         """Read the evaluation tallies of only the devices that have a receipt, so that the set is final, as the mask keeper requires."""
         run, number = self.run, request.round
-        receipts = able = [] if run.input.is_evaluation else self._able_in(stores, number)
+        receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
         if request.is_last:
             counted = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
-            receipts = measuring_among(row.receipt for row in read_tickets(stores, request, counted) if row.receipt)
+            receipts = select_measuring_receipts(
+                row.receipt for row in read_tickets(stores, request, counted) if row.receipt
+            )
         clients = [receipt.client for receipt in receipts]
 
         def read_tally(client: str) -> Tally | None:
             return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
 
-        found = dict(zip(clients, map_at_once(read_tally, clients, at_once(stores)), strict=True))
-        return Reports(
-            measuring_for(run, number, request.work),
+        found = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
+        return MetricReports(
+            build_measuring_request(run, number, request.work),
             {client: tally for client, tally in found.items() if tally is not None},
-            _why_none(run, len(able)),
+            _explain_missing_tallies(run, len(able)),
             {client: "it has sent no tally" for client, tally in found.items() if tally is None},
         )
 
 
-def _why_none(run: RunRecord, able: int) -> str:
+def _explain_missing_tallies(run: RunRecord, able: int) -> str:
     """Explain why no device has sent an evaluation tally. `able` is the number of the round's devices that have test examples."""
     if run.input.is_evaluation:
         return (
@@ -140,13 +152,13 @@ def _why_none(run: RunRecord, able: int) -> str:
     return "no device has answered the last evaluation within half of --device-wait"
 
 
-def _available(stores: RoundStores, run: RunRecord, number: int, now: float) -> int:
+def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int, now: float) -> int:
     """Estimate how many of the polling devices could join round `number`, from the registry rows of a sample of them."""
     group = Census(stores.tickets.pollers.current(now)).group(run.task)
     ready = sum(
         client.set_aside_at is None
-        and invitations.waits_for(client.availability) is None
-        and client.may_join(run.run_id, number, most_rounds(run))
+        and invitations.find_reason_to_wait(client.availability) is None
+        and client.may_join(run.run_id, number, get_max_device_rounds(run))
         for client in stores.tickets.some_checked_in(run.task, (row.client for row in group.sample))
     )
     return round(ready / group.sampling)

@@ -15,12 +15,18 @@ from edgetrain.contracts import (
 from edgetrain.errors import ClientThrottled, UpdateLate, UpdateMissing
 from edgetrain.federated import sampling
 from edgetrain.federated.batches import count_batches
-from edgetrain.rounds.participants.base import Collected, Invited, Participants, at_once, judged
+from edgetrain.rounds.participants.base import (
+    CollectedUpdates,
+    InvitationResult,
+    Participants,
+    choose_concurrency,
+    judge_receipt,
+)
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.fleet.sites import Wake
 from edgetrain.support.at_once import map_at_once
 
-THROTTLED: Final = (
+THROTTLED_MESSAGE: Final = (
     "Lambda throttled its function until it was too late for the round's deadline: raise the account's quota of concurrent executions "
     "(`edgetrain doctor --target aws` shows it), or lower max_concurrency"
 )
@@ -29,29 +35,33 @@ THROTTLED: Final = (
 class Functions(Participants):
     """The imported clients in a round's cohort, which Lambda functions train. Each ends with a receipt or a refusal."""
 
-    def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
         """Invite no client: the state machine itself invokes a function for each batch from `split_into_batches`."""
-        return Invited(available=0, is_done=True)
+        return InvitationResult(available=0, is_done=True)
 
-    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
-        return self._judge(stores, cohort, request, {})
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
+        return self._judge_cohort(stores, cohort, request, {})
 
-    def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
         """Seal the round in the state table, which blocks the missing receipts. Receipts that arrived since `collect` still count."""
         checked = {receipt.client: receipt for receipt in first.accepted}
         stores.state_table.seal(
             cohort.run_id, cohort.round, sorted({one.client for one in cohort.clients} - checked.keys())
         )
-        return self._judge(stores, cohort, request, checked)
+        return self._judge_cohort(stores, cohort, request, checked)
 
-    def total_weight(self, weight: int) -> int | None:
+    def compute_total_weight(self, weight: int) -> int | None:
         return self.run.clients if self.run.input.strategy.weighting == "uniform" else self.run.examples
 
-    def _judge(
+    def _judge_cohort(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, checked: dict[str, Receipt]
-    ) -> Collected:
+    ) -> CollectedUpdates:
         """Return a receipt or a refusal for each client, in the cohort's order. Missing or late throttled clients get `ClientThrottled`."""
-        names, throttled = [member.client for member in cohort.clients], self._throttled(cohort, request)
+        names, throttled = [member.client for member in cohort.clients], self._find_throttled_clients(cohort, request)
         receipts = {
             receipt.client: receipt for receipt in stores.state_table.receipts(cohort.run_id, cohort.round, names)
         }
@@ -64,22 +74,22 @@ class Functions(Participants):
 
         def judge(member: ClientData) -> Receipt | Refusal:
             if (receipt := receipts.get(member.client)) is not None:
-                return judged(stores, cohort, member, receipt, checked)
+                return judge_receipt(stores, cohort, member, receipt, checked)
             recorded = refusals.get(member.client)
             if member.client in throttled and (recorded is None or recorded.error == UpdateLate.__name__):
-                return Refusal.of(cohort.run_id, cohort.round, ClientThrottled(THROTTLED, client=member.client))
+                return Refusal.of(cohort.run_id, cohort.round, ClientThrottled(THROTTLED_MESSAGE, client=member.client))
             missing = UpdateMissing("no receipt arrived before the round was sealed", client=member.client)
             return recorded or Refusal.of(cohort.run_id, cohort.round, missing)
 
-        return Collected(tuple(map_at_once(judge, cohort.clients, at_once(stores))))
+        return CollectedUpdates(tuple(map_at_once(judge, cohort.clients, choose_concurrency(stores))))
 
-    def _throttled(self, cohort: Cohort, request: SealRoundRequest) -> set[str]:
+    def _find_throttled_clients(self, cohort: Cohort, request: SealRoundRequest) -> set[str]:
         """Return the clients whose batches had to wait for Lambda's capacity."""
         indexes = {outcome.index for outcome in request.batches if outcome.throttled}
-        batches = batches_of(self.run, cohort) if indexes else ()
+        batches = split_into_batches(self.run, cohort) if indexes else ()
         return {client for batch in batches if batch.index in indexes for client in batch.clients}
 
 
-def batches_of(run: RunRecord, cohort: Cohort) -> tuple[ClientBatch, ...]:
+def split_into_batches(run: RunRecord, cohort: Cohort) -> tuple[ClientBatch, ...]:
     """Split a cohort into batches of clients. The state machine's Map state invokes one function for each batch."""
-    return sampling.batch(cohort.clients, count_batches(run.input, len(cohort.clients)))
+    return sampling.assign_to_batches(cohort.clients, count_batches(run.input, len(cohort.clients)))

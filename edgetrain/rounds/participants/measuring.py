@@ -12,7 +12,7 @@ from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord
 from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
 
 
-def tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
+def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
     """Return the secure aggregation settings for the tallies sent during `work`, or None if the run has no masks.
 
     The mask keeper answers only once for each nonce and round, so each kind of work gets a separate nonce.
@@ -30,24 +30,24 @@ def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
     return run.is_reported and (work == "evaluate" or number > 1)
 
 
-def measuring_for(
+def build_measuring_request(
     run: RunRecord, number: int, work: Literal["train", "evaluate"], *, is_last_round: bool = False
 ) -> Measuring:
     """Return the request that tells devices whether and how to evaluate the model that they get for `work` in round `number`."""
-    masks = tally_masks(run, work)
+    masks = derive_tally_masks(run, work)
     assert not isinstance(masks, PeerMasks), "only sites have peers"  # noqa: S101
     return Measuring(
         work=work,
         run_id=run.run_id,
         round=number,
         wants_metrics=wants_metrics(run, number, work),
-        least_examples=-(-limits.FEWEST_MEASURED // (run.input.device_goal or run.input.devices)),
+        least_examples=-(-limits.MIN_MEASURED // (run.input.device_goal or run.input.devices)),
         masks=masks,
         is_last_round=is_last_round,
     )
 
 
-def measuring_among(receipts: Iterable[Receipt]) -> list[Receipt]:
+def select_measuring_receipts(receipts: Iterable[Receipt]) -> list[Receipt]:
     """Return the receipts of the devices whose tallies are summed, sorted by client. If too many can evaluate, checksums pick a sample."""
     able = sorted((receipt for receipt in receipts if receipt.can_measure), key=lambda receipt: receipt.sha256)
-    return sorted(able[: limits.MOST_TALLIES], key=lambda receipt: receipt.client)
+    return sorted(able[: limits.MAX_TALLIES], key=lambda receipt: receipt.client)

@@ -21,8 +21,8 @@ from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.federated import invitations
 from edgetrain.federated.masking.formats import choose_round_format
-from edgetrain.federated.protocol.terms import terms_of
-from edgetrain.rounds.participants.base import Collected, at_once, judged
+from edgetrain.federated.protocol.terms import make_round_terms
+from edgetrain.rounds.participants.base import CollectedUpdates, choose_concurrency, judge_receipt
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.stores.base import ObjectStore, read_record, sha256_of
 from edgetrain.support.at_once import map_at_once
@@ -47,7 +47,9 @@ def read_tickets(stores: RoundStores, request: RoundRequest, counted: int) -> li
     return tickets
 
 
-def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, Receipt], counted: int = 0) -> Collected:
+def collect_tickets(
+    stores: RoundStores, cohort: Cohort, checked: Mapping[str, Receipt], counted: int = 0
+) -> CollectedUpdates:
     """Return a receipt or a refusal for each of the round's tickets, except for those of clients that dropped out.
 
     Receipts in `checked` are not checked again. At least `counted` tickets are known to have a receipt.
@@ -55,16 +57,18 @@ def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, R
     tickets = read_tickets(stores, RoundRequest(run_id=cohort.run_id, round=cohort.round), counted)
 
     def judge(ticket: TicketRow) -> Receipt | Refusal | None:
-        return ticket.refusal if ticket.receipt is None else judged(stores, cohort, None, ticket.receipt, checked)
+        return (
+            ticket.refusal if ticket.receipt is None else judge_receipt(stores, cohort, None, ticket.receipt, checked)
+        )
 
-    verdicts = map_at_once(judge, tickets, at_once(stores))
+    verdicts = map_at_once(judge, tickets, choose_concurrency(stores))
     unanswered = tuple(ticket for ticket in tickets if ticket.state == "GIVEN" and ticket.kind != "site")
-    return Collected(
+    return CollectedUpdates(
         tuple(verdict for verdict in verdicts if verdict is not None), tickets=len(tickets), unanswered=unanswered
     )
 
 
-def open_round(
+def build_open_round(
     stores: RoundStores, run: RunRecord, request: InviteDevicesRequest, available: int, now: float
 ) -> OpenRound:
     """Return the round as remote clients get it: its terms, its files and its deadline. Nothing is stored.
@@ -75,23 +79,23 @@ def open_round(
     model = cohort.base
     if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
-    given, seats = run.input, invitations.seats(run.input)
+    given, seats = run.input, invitations.count_seats(run.input)
     code = None if run.client.strategy is None else run.client.strategy.code
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
     trainer = None if run.trainer is None else read_spec(stores, run.task, run.program_id).trainer
 
     def describe_cached(key: str) -> StoredFile:
         if key not in stores.program_files:
-            stores.program_files[key] = stored_file(stores.models, key)
+            stores.program_files[key] = describe_stored_file(stores.models, key)
         return stores.program_files[key]
 
     return OpenRound(
-        **terms_of(run, cohort).terms(),
+        **make_round_terms(run, cohort).terms(),
         secret=secrets.token_hex(SECRET_BYTES),
         task_token=request.task_token,
         goal=given.device_goal or given.devices,
         seats=seats,
-        share=invitations.share_of(seats, available),
+        share=invitations.compute_invited_share(seats, available),
         opened_at=now,
         deadline=now + given.device_wait_seconds,
         program=describe_cached(keys.program_file(run.task, run.program_id, program)),
@@ -101,8 +105,8 @@ def open_round(
             for file in contents_of(trainer).values()
         ),
         strategy=None if code is None else describe_cached(keys.strategy_file(code)),
-        weights=stored_file(stores.runs, model.key, model.sha256),
-        device_rounds=most_rounds(run),
+        weights=describe_stored_file(stores.runs, model.key, model.sha256),
+        device_rounds=get_max_device_rounds(run),
         program_features=run.program_features,
     )
 
@@ -122,12 +126,12 @@ def _read_cohort(stores: RoundStores, run: RunRecord, number: int, now: float) -
     )
 
 
-def most_rounds(run: RunRecord) -> int | None:
+def get_max_device_rounds(run: RunRecord) -> int | None:
     """Return the most rounds of the run that one device may join, if there is a limit."""
     return None if run.input.privacy is None else run.input.privacy.device_rounds
 
 
-def stored_file(store: ObjectStore, key: str, sha256: str = "") -> StoredFile:
+def describe_stored_file(store: ObjectStore, key: str, sha256: str = "") -> StoredFile:
     """Return an object's key, size and SHA-256. The checksum is computed if it is neither given nor known to S3 (multipart uploads)."""
     found = store.find(key)
     if found is None:

@@ -17,14 +17,14 @@ from edgetrain.contracts import (
     StoredFile,
 )
 from edgetrain.errors import ColumnsDiffer
-from edgetrain.rounds.participants.measuring import tally_masks, wants_metrics
+from edgetrain.rounds.participants.measuring import derive_tally_masks, wants_metrics
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.fleet.site_work import hand_out, is_over, outcomes_of
 from edgetrain.stores.fleet.sites import Wake
 from edgetrain.stores.run_context import site_store
 
 
-def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
+def build_site_terms(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
     """Return the terms that all sites get for `work` in round `number`: training, or the evaluation of the round's model."""
     # With fedmuon the server makes the steps, so the clients' settings alone would train nothing worth comparing.
     has_local_baseline = work == "evaluate" and run.input.strategy.name != "fedmuon" and not run.input.is_evaluation
@@ -35,7 +35,7 @@ def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
         round=number,
         sites=run.input.sites,
         wants_metrics=wants_metrics(run, number, work),
-        masks=tally_masks(run, work),
+        masks=derive_tally_masks(run, work),
         alone=Alone(rounds=number, settings=run.client) if has_local_baseline else None,
     )
 
@@ -78,7 +78,7 @@ def invite_sites(
     return is_over(jobs[terms.sites[0]], outcomes_of(site_store(stores), terms))
 
 
-def require_one_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
+def require_same_column_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
     """Check that all sites whose files determine the model's input columns have the same columns in the same order.
 
     Raises:
@@ -96,7 +96,7 @@ def require_one_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
         )
 
 
-def missing_updates(
+def refuse_missing_updates(
     terms: SiteTerms, outcomes: Collection[SiteOutcome], judged: Collection[Receipt | Refusal], *, are_peers: bool
 ) -> list[Refusal]:
     """Return a refusal for each site that has neither a receipt nor a refusal in `judged`.

@@ -12,9 +12,14 @@ from edgetrain.contracts import (
     SealedRound,
     SealRoundRequest,
 )
-from edgetrain.rounds.participants.base import Collected, Invited, Participants, Reports
-from edgetrain.rounds.participants.remote import collect_tickets, open_round, stored_file
-from edgetrain.rounds.participants.site_rounds import invite_sites, missing_updates, require_one_order, terms_for
+from edgetrain.rounds.participants.base import CollectedUpdates, InvitationResult, MetricReports, Participants
+from edgetrain.rounds.participants.remote import build_open_round, collect_tickets, describe_stored_file
+from edgetrain.rounds.participants.site_rounds import (
+    build_site_terms,
+    invite_sites,
+    refuse_missing_updates,
+    require_same_column_order,
+)
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import read_record
 from edgetrain.stores.fleet.site_work import outcomes_of, tallies_in
@@ -26,37 +31,41 @@ from edgetrain.stores.run_history import last_updates
 class Sites(Participants):
     """The sites that a run names. Each has a receipt or a refusal in the end."""
 
-    def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
         """Give the sites a round's training, or the evaluation of the last round's model."""
         assert wake is not None, "InviteDevices can wake sites"  # noqa: S101
         run, number, count = self.run, request.round, len(self.run.input.sites)
         final_key = keys.reported_round if request.is_last else keys.sealed_round
         if stores.runs.find(final_key(run.run_id, number)) is not None:
-            return Invited(count, is_done=True)
-        opened = open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
+            return InvitationResult(count, is_done=True)
+        opened = build_open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
         counted, first = last_updates(stores.runs, run, number if request.is_last else number - 1), None
         if request.is_last and not run.input.is_evaluation:
-            first = stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
-        terms = terms_for(run, number, request.work)
-        return Invited(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
+            first = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
+        terms = build_site_terms(run, number, request.work)
+        return InvitationResult(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
 
-    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Judge the sites' updates, and refuse each site that has sent none.
 
         Raises:
             ColumnsDiffer: the sites read their tables in different orders.
         """
-        sent, terms = collect_tickets(stores, cohort, {}), terms_for(self.run, cohort.round, "train")
+        sent, terms = collect_tickets(stores, cohort, {}), build_site_terms(self.run, cohort.round, "train")
         outcomes = outcomes_of(site_store(stores), terms)
-        require_one_order(self.run.task, outcomes)
-        silent = missing_updates(terms, outcomes, sent.verdicts, are_peers=isinstance(self.run.masks, PeerMasks))
+        require_same_column_order(self.run.task, outcomes)
+        silent = refuse_missing_updates(terms, outcomes, sent.verdicts, are_peers=isinstance(self.run.masks, PeerMasks))
         return replace(sent, verdicts=(*sent.verdicts, *silent), outcomes=outcomes)
 
-    def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
         """Return the result of `collect` unchanged: the sites' deadline has already passed."""
         return first
 
-    def absence(self, own: Collected) -> str:
+    def describe_absence(self, own: CollectedUpdates) -> str:
         """Explain that secure aggregation among peers needs every site, or return "" if the sites are not peers."""
         if not isinstance(self.run.masks, PeerMasks):
             return ""
@@ -65,7 +74,7 @@ class Sites(Participants):
             f"`edgetrain runs resume {self.run.run_id}` goes on when they are back"
         )
 
-    def total_weight(self, weight: int) -> int | None:
+    def compute_total_weight(self, weight: int) -> int | None:
         """Return the number of sites with uniform weighting.
 
         With weighting by examples, return the round's `weight` if the quorum is all sites, and None otherwise.
@@ -80,11 +89,11 @@ class Sites(Participants):
         """Return the whole wait, so that the state machine expects no heartbeat: sites cannot send one while they train."""
         return self.run.input.device_wait_seconds
 
-    def last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+    def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
         return LastEvaluation(round=rounds_done, seconds=self.run.input.device_wait_seconds)
 
-    def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
-        terms = terms_for(self.run, request.round, request.work)
+    def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
+        terms = build_site_terms(self.run, request.round, request.work)
         if request.is_last:
             outcomes = outcomes_of(site_store(stores), terms)
         else:
@@ -94,4 +103,4 @@ class Sites(Participants):
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
             left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
-        return Reports(terms, tallies, "no site shares metrics", left_out, own)
+        return MetricReports(terms, tallies, "no site shares metrics", left_out, own)

@@ -7,14 +7,14 @@ from typing import Literal
 
 #: missing: the object does not exist. unreadable: it is not a valid record. altered: its checksum differs from the recorded one.
 #: chain: a record does not name the previous record. differs: its content does not follow from the objects from which it was made.
-Code = Literal["missing", "unreadable", "altered", "chain", "differs"]
+FindingCode = Literal["missing", "unreadable", "altered", "chain", "differs"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Finding:
     """An invalid object. `byte` is the position of the first difference, counted from 0, if it is known."""
 
-    code: Code
+    code: FindingCode
     key: str
     message: str
     round: int | None = None
@@ -75,7 +75,7 @@ class Findings:
 
     def add(
         self,
-        code: Code,
+        code: FindingCode,
         key: str,
         message: str,
         *,

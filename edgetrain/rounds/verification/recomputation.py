@@ -20,15 +20,20 @@ from edgetrain.contracts import (
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.privacy.clipping import count_unclipped
-from edgetrain.federated.schedules import server_rate
+from edgetrain.federated.schedules import get_server_rate
 from edgetrain.federated.strategies import Strategy, get_strategy, state_names
 from edgetrain.federated.sums.aggregation import TileSum
-from edgetrain.rounds.aggregate_tile import make_tile
-from edgetrain.rounds.close_round import counted, made_from, share_of
-from edgetrain.rounds.masked_rounds import without_masks
-from edgetrain.rounds.private_round import noise_of, privacy_spent, weight_of
+from edgetrain.rounds.aggregate_tile import compute_tile
+from edgetrain.rounds.close_round import build_provenance_fields, compute_participation_rate, list_accepted_and_refused
+from edgetrain.rounds.masked_rounds import unmask_partial_sums
+from edgetrain.rounds.private_round import build_noise_sources, choose_sum_divisor, compute_spent_privacy
 from edgetrain.rounds.verification.findings import Findings
-from edgetrain.rounds.verification.temporary_output import TemporaryOutput, byte_of, first_difference, place_of
+from edgetrain.rounds.verification.temporary_output import (
+    TemporaryOutput,
+    describe_offset,
+    find_first_difference,
+    format_byte,
+)
 from edgetrain.stores.base import ObjectStore, sha256_of
 
 Pointer = ModelPointer | StatePointer
@@ -36,7 +41,7 @@ MISSING_UPDATE = "UpdateMissing"
 
 
 @dataclass
-class Start:
+class RoundInput:
     """The input of a round: the previous model and the strategy's state, which is None before the first round."""
 
     model: ByteSource
@@ -44,25 +49,25 @@ class Start:
 
 
 @dataclass
-class Remade:
+class RecomputedRound:
     """A round's recomputed model and state. `tiles` has the accepted and refused clients of the sums."""
 
     model: TemporaryOutput = field(default_factory=TemporaryOutput)
     state: dict[str, TemporaryOutput] = field(default_factory=dict)
-    tiles: list["TileRefusals"] = field(default_factory=list)
+    tiles: list["RecomputedTile"] = field(default_factory=list)
 
     def close(self) -> None:
         """Delete the temporary files."""
         for made in (self.model, *self.state.values()):
             made.close()
 
-    def start(self) -> Start:
+    def as_next_input(self) -> RoundInput:
         """Return the input of the next round."""
-        return Start(self.model, self.state)
+        return RoundInput(self.model, self.state)
 
 
 @dataclass(frozen=True)
-class TileRefusals:
+class RecomputedTile:
     """The outcome of a recomputed tile: its accepted clients, its refusals, and how many updates were within the clip norm."""
 
     accepted: tuple[str, ...]
@@ -83,7 +88,7 @@ class Recomputation:
         """Return the run's strategy with the learning rate of a round."""
         return get_strategy(self._run.input.strategy, server_learning_rate, self._strategy_code)
 
-    def updates_are_intact(
+    def check_updates(
         self, sealed: SealedRound, closed: ClosedRound, deletions: Sequence[Deletion]
     ) -> tuple[bool, str | None]:
         """Check that each update's sealed version exists with the recorded bytes. One that was refused as missing may be missing.
@@ -113,7 +118,7 @@ class Recomputation:
                 add("altered", message=f"{what} has the SHA-256 {sha256}: {receipt.sha256} was sealed")
         return len(self._findings.found) == before and not causes, " and ".join(sorted(causes)) or None
 
-    def stored(self, pointer: Pointer, *, report: bool = True) -> ByteSource | None:
+    def open_checked(self, pointer: Pointer, *, report: bool = True) -> ByteSource | None:
         """Open the object that `pointer` names, or return None if it is missing or its SHA-256 differs. `report` makes that a finding."""
         found = self._store.find(pointer.key)
         if found is None:
@@ -129,33 +134,33 @@ class Recomputation:
             self._findings.add("altered", pointer.key, message)
         return None
 
-    def remake(
+    def recompute_round(
         self,
         cohort: Cohort,
         sealed: SealedRound,
-        start: Start,
+        start: RoundInput,
         masks: ModelPointer | None = None,
         secret: bytes = b"",
-    ) -> Remade | None:
+    ) -> RecomputedRound | None:
         """Recompute the round from its verified updates. If none of them can be added, there is a finding, and the result is None.
 
         `start` is the previous model and state, `masks` points to the mask keeper's sum of masks, and `secret` seeds a private run's noise.
         """
-        strategy = self.strategy(server_rate(self._run, cohort))
+        strategy = self.strategy(get_server_rate(self._run, cohort))
         with ExitStack() as partials, ExitStack() as undo:
-            made = Remade(state={name: TemporaryOutput() for name in state_names(strategy)})
+            made = RecomputedRound(state={name: TemporaryOutput() for name in state_names(strategy)})
             undo.callback(made.close)
             sources: list[TemporaryOutput] = []
             weight = 0
             for tile in sealed.tiles:
                 sources.append(TemporaryOutput())
                 partials.callback(sources[-1].close)
-                summed = make_tile(
+                summed = compute_tile(
                     self._store, self._run, cohort, sealed, tile, self._spec, sources[-1], self._strategy_code
                 )
                 weight += summed.weight
-                made.tiles.append(_refusals(self._run, cohort, summed))
-            weight = weight_of(cohort, weight)
+                made.tiles.append(_build_recomputed_tile(self._run, cohort, summed))
+            weight = choose_sum_divisor(cohort, weight)
             if weight <= 0:
                 spec = keys.program_file(self._run.task, self._run.program_id, keys.SPEC_FILE)
                 key = keys.closed_round(self._run.run_id, cohort.round)
@@ -163,8 +168,8 @@ class Recomputation:
                 return None
             make_next_model(
                 [
-                    *without_masks(self._store, sources, masks, cohort.number_format),
-                    *noise_of(self._run, cohort, self._spec, secret),
+                    *unmask_partial_sums(self._store, sources, masks, cohort.number_format),
+                    *build_noise_sources(self._run, cohort, self._spec, secret),
                 ],
                 start.model,
                 self._spec.weights,
@@ -177,12 +182,12 @@ class Recomputation:
                 statistics=self._spec.statistics,
                 ranges=self._run.input.strategy.is_robust,
                 round_number=cohort.round,
-                share=share_of(self._run, weight),
+                share=compute_participation_rate(self._run, weight),
             )
             undo.pop_all()
         return made
 
-    def resum(self, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> bool:
+    def recompute_sums(self, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> bool:
         """Recompute the sums of a private round, which is all that is possible without the secret of its noise.
 
         Returns True if they equal the stored sums, and if the record's description of the updates follows from them.
@@ -192,28 +197,32 @@ class Recomputation:
         for tile in sealed.tiles:
             key = keys.partial_sum(self._run.run_id, cohort.round, tile.index)
             with closing(TemporaryOutput()) as made:
-                summed = make_tile(self._store, self._run, cohort, sealed, tile, self._spec, made)
-                tiles.append(_refusals(self._run, cohort, summed))
+                summed = compute_tile(self._store, self._run, cohort, sealed, tile, self._spec, made)
+                tiles.append(_build_recomputed_tile(self._run, cohort, summed))
                 found = self._store.find(key)
                 if found is None:
                     self._findings.add("missing", key, f"{key} is missing")
                 elif (
-                    byte := first_difference(made, self._store.open(key, version_id=found.version_id, size=found.size))
+                    byte := find_first_difference(
+                        made, self._store.open(key, version_id=found.version_id, size=found.size)
+                    )
                 ) is not None:
                     message = f"{key}: byte {byte} differs from the one that was recomputed from the round's updates"
                     self._findings.add("altered", key, message, byte=byte)
         self._compare_counts(tiles, closed, cohort, sealed)
         return len(self._findings.found) == before
 
-    def compare_privacy(self, made: Remade, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
+    def compare_privacy(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
         """Return True if the record's privacy values follow from the round. A difference is a finding."""
-        expected = privacy_spent(self._run, cohort, made.tiles, secret)
+        expected = compute_spent_privacy(self._run, cohort, made.tiles, secret)
         if closed.privacy != expected:
             key = keys.closed_round(self._run.run_id, closed.round)
             self._findings.add("differs", key, f"{key}: privacy is {closed.privacy}: {expected} was recomputed")
         return closed.privacy == expected
 
-    def compare(self, made: Remade, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> tuple[bool, bool]:
+    def compare(
+        self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound
+    ) -> tuple[bool, bool]:
         """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
 
         Returns whether there is no difference, and whether the next round started from the recomputed objects. The latter holds if each
@@ -229,22 +238,22 @@ class Recomputation:
             recorded_parts.append(self._compare_bytes(array, key, recorded.get(name), width=8))
         return len(self._findings.found) == before, all(recorded_parts)
 
-    def _compare_record(self, made: Remade, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
+    def _compare_record(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
         self._compare_counts(made.tiles, closed, cohort, sealed)
         if extra := {pointer.name for pointer in closed.state} - made.state.keys():
             key = keys.closed_round(self._run.run_id, closed.round)
             self._findings.add("differs", key, f"{key}: its strategy has no state {', '.join(sorted(extra))}")
 
     def _compare_counts(
-        self, tiles: Sequence[TileRefusals], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
+        self, tiles: Sequence[RecomputedTile], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> None:
         """Add a finding for each field of the round's record (updates, refusals, examples, loss) that differs from the recomputed one."""
         key = keys.closed_round(self._run.run_id, closed.round)
-        accepted, refused = counted(sealed, tiles)
-        for name, value in made_from(cohort, accepted, refused).items():
+        accepted, refused = list_accepted_and_refused(sealed, tiles)
+        for name, value in build_provenance_fields(cohort, accepted, refused).items():
             claimed = getattr(closed, name)
             if name == "refused":  # messages are for people, and a later version may reword them
-                claimed, value = _reasons(claimed), _reasons(value)
+                claimed, value = _list_refusal_reasons(claimed), _list_refusal_reasons(value)
             if claimed == value:
                 continue
             client = None
@@ -273,21 +282,21 @@ class Recomputation:
             self._findings.add("missing", key, f"{key} is missing")
             return recorded
         stored = self._store.open(key, version_id=found.version_id, size=found.size)
-        byte = first_difference(made, stored)
+        byte = find_first_difference(made, stored)
         if byte is not None:
-            place = place_of(byte, self._spec.weights, width=width)
+            place = describe_offset(byte, self._spec.weights, width=width)
             message = (
-                f"{key}: byte {byte} ({place}) is {byte_of(stored, byte)}: "
-                f"{byte_of(made, byte)} was recomputed from the round's updates"
+                f"{key}: byte {byte} ({place}) is {format_byte(stored, byte)}: "
+                f"{format_byte(made, byte)} was recomputed from the round's updates"
             )
             self._findings.add("altered" if recorded else "differs", key, message, byte=byte)
         return recorded or byte is None
 
 
-def _refusals(run: RunRecord, cohort: Cohort, summed: TileSum) -> TileRefusals:
+def _build_recomputed_tile(run: RunRecord, cohort: Cohort, summed: TileSum) -> RecomputedTile:
     refused = tuple(Refusal.of(cohort.run_id, cohort.round, error) for error in summed.refused)
-    return TileRefusals(summed.accepted, refused, count_unclipped(run.input, cohort, summed.norms))
+    return RecomputedTile(summed.accepted, refused, count_unclipped(run.input, cohort, summed.norms))
 
 
-def _reasons(refusals: Sequence[Refusal]) -> tuple[tuple[str, str], ...]:
+def _list_refusal_reasons(refusals: Sequence[Refusal]) -> tuple[tuple[str, str], ...]:
     return tuple((refusal.client, refusal.error) for refusal in refusals)

@@ -21,7 +21,7 @@ from edgetrain.contracts.records import is_remote
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import sampling
 from edgetrain.federated.masking.formats import choose_round_format
-from edgetrain.rounds.close_round import entry_of
+from edgetrain.rounds.close_round import build_update_entry
 from edgetrain.rounds.verification.findings import Findings
 from edgetrain.stores.base import ObjectStore, parse_record
 
@@ -29,7 +29,7 @@ Record = TypeVar("Record", bound=Contract)
 
 
 @dataclass(frozen=True)
-class Link:
+class ChainLink:
     """A link of the hash chain: a record's key, its round (0 for the run's own record), and its SHA-256 if the record exists."""
 
     key: str
@@ -41,14 +41,14 @@ class Link:
 class RoundRecords:
     """A round's records, if they exist and are readable, and the statistics with which its model was measured."""
 
-    link: Link
+    link: ChainLink
     closed: ClosedRound | None
     cohort: Cohort | None
     sealed: SealedRound | None
     statistics: ModelPointer | None
 
 
-class Records:
+class RecordChecker:
     """Reads the records of a run, and reports errors in them."""
 
     def __init__(self, store: ObjectStore, findings: Findings) -> None:
@@ -69,12 +69,12 @@ class Records:
             self._findings.add("unreadable", key, str(error))
             return None, sha256
 
-    def deletions(self, run: RunRecord, number: int) -> list[Deletion]:
+    def read_deletions(self, run: RunRecord, number: int) -> list[Deletion]:
         """Return the records of a round's updates that were deleted on purpose."""
         found = (self.read(key, Deletion)[0] for key in self._store.keys(keys.deletions_prefix(run.run_id, number)))
         return [deletion for deletion in found if deletion is not None]
 
-    def of_round(self, run: RunRecord, number: int, previous: Link, *, is_last: bool) -> RoundRecords:
+    def of_round(self, run: RunRecord, number: int, previous: ChainLink, *, is_last: bool) -> RoundRecords:
         """Read the round's records, and check them against the chain. Only the last round may lack the record of its evaluation."""
         key = keys.closed_round(run.run_id, number)
         closed, sha256 = self.read(key, ClosedRound)
@@ -85,14 +85,14 @@ class Records:
         if closed is not None:
             links = (
                 (previous, closed.previous_sha256),
-                (Link(cohort_key, number, cohort_sha256), closed.cohort_sha256),
-                (Link(sealed_key, number, sealed_sha256), closed.sealed_sha256),
+                (ChainLink(cohort_key, number, cohort_sha256), closed.cohort_sha256),
+                (ChainLink(sealed_key, number, sealed_sha256), closed.sealed_sha256),
             )
             self._check_links(key, links)
             statistics = self._check_evaluated(run, closed, is_last=is_last)
-        return RoundRecords(Link(key, number, sha256), closed, cohort, sealed, statistics)
+        return RoundRecords(ChainLink(key, number, sha256), closed, cohort, sealed, statistics)
 
-    def _check_links(self, key: str, links: Iterable[tuple[Link, str | None]]) -> None:
+    def _check_links(self, key: str, links: Iterable[tuple[ChainLink, str | None]]) -> None:
         """Compare each link's SHA-256 with the one that the record under `key` names for it. Records of older versions name none."""
         named = [sha256 is not None for _, sha256 in links]
         if not all(named) and (any(named) or self._chained):
@@ -118,7 +118,7 @@ class Records:
             return None
         evaluated, _ = self.read(key, EvaluatedRound)
         if evaluated is not None and evaluated.closed != closed:
-            names = ", ".join(_other_fields(evaluated.closed, closed))
+            names = ", ".join(_list_differing_fields(evaluated.closed, closed))
             self._findings.add("differs", key, f"{key} has a different closed round than closed.json: {names} differ")
         return None if evaluated is None else evaluated.statistics
 
@@ -155,7 +155,7 @@ class Records:
         key = keys.sealed_round(run.run_id, cohort.round)
         if (sealed.run_id, sealed.round) != (cohort.run_id, cohort.round):
             self._findings.add("differs", key, f"{key} is of run {sealed.run_id}, round {sealed.round}")
-        if sealed.tiles != sampling.tiles(len(sealed.accepted), run.input.updates_per_tile):
+        if sealed.tiles != sampling.split_into_tiles(len(sealed.accepted), run.input.updates_per_tile):
             self._findings.add("differs", key, f"{key}: its tiles are not those of {len(sealed.accepted)} updates")
         members = {member.client: member for member in cohort.clients}
         seen: set[str] = set()
@@ -178,19 +178,21 @@ class Records:
 
     def _check_accepted(self, key: str, closed: ClosedRound, sealed: SealedRound) -> None:
         """Check that every update in the round was sealed with the same values, and that none is missing."""
-        entries = {receipt.client: entry_of(receipt) for receipt in sealed.accepted}
+        entries = {receipt.client: build_update_entry(receipt) for receipt in sealed.accepted}
         refused = {refusal.client for refusal in closed.refused}
         for entry in closed.updates:
             other = entries.pop(entry.client, None)
             if other != entry:
-                self._add_entry(
-                    key, entry, "sealed.json does not list it" if other is None else _difference_of(other, entry)
+                self._add_update_finding(
+                    key, entry, "sealed.json does not list it" if other is None else _describe_difference(other, entry)
                 )
         for entry in entries.values():
             if entry.client not in refused:
-                self._add_entry(key, entry, "sealed.json accepts it, and closed.json neither counts nor refuses it")
+                self._add_update_finding(
+                    key, entry, "sealed.json accepts it, and closed.json neither counts nor refuses it"
+                )
 
-    def _add_entry(self, key: str, entry: UpdateEntry, what: str) -> None:
+    def _add_update_finding(self, key: str, entry: UpdateEntry, what: str) -> None:
         self._findings.add(
             "differs",
             key,
@@ -200,12 +202,12 @@ class Records:
         )
 
 
-def _difference_of(sealed: UpdateEntry, closed: UpdateEntry) -> str:
+def _describe_difference(sealed: UpdateEntry, closed: UpdateEntry) -> str:
     return "; ".join(
         f"{name} is {getattr(sealed, name)} in sealed.json and {getattr(closed, name)} in closed.json"
-        for name in _other_fields(sealed, closed)
+        for name in _list_differing_fields(sealed, closed)
     )
 
 
-def _other_fields(one: Contract, other: Contract) -> list[str]:
+def _list_differing_fields(one: Contract, other: Contract) -> list[str]:
     return [name for name in type(one).model_fields if getattr(one, name) != getattr(other, name)]

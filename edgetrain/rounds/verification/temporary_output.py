@@ -10,11 +10,11 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.federated.headers import ByteSource
-from edgetrain.federated.weights import header_bytes
+from edgetrain.federated.weights import encode_header
 from edgetrain.stores.base import sha256_of
 
 #: Bytes that are compared at once.
-PIECE: Final = 4 * limits.MIB
+COMPARISON_BYTES: Final = 4 * limits.MIB
 
 
 class TemporaryOutput:
@@ -53,12 +53,12 @@ class TemporaryOutput:
         self._file.close()
 
 
-def first_difference(made: ByteSource, stored: ByteSource) -> int | None:
+def find_first_difference(made: ByteSource, stored: ByteSource) -> int | None:
     """Return the position of the first byte in which the two differ, or at which the shorter one ends, or None if they are equal."""
     common = min(made.size, stored.size)
-    a, b = (np.empty(min(PIECE, common), np.uint8) for _ in range(2))
-    for start in range(0, common, PIECE):
-        count = min(PIECE, common - start)
+    a, b = (np.empty(min(COMPARISON_BYTES, common), np.uint8) for _ in range(2))
+    for start in range(0, common, COMPARISON_BYTES):
+        count = min(COMPARISON_BYTES, common - start)
         made.read_into(start, a[:count].data)
         stored.read_into(start, b[:count].data)
         differing = np.flatnonzero(a[:count] != b[:count])
@@ -67,7 +67,7 @@ def first_difference(made: ByteSource, stored: ByteSource) -> int | None:
     return None if made.size == stored.size else common
 
 
-def byte_of(source: ByteSource, offset: int) -> str:
+def format_byte(source: ByteSource, offset: int) -> str:
     """Return the byte at `offset` in hexadecimal, or "not there" if the source is shorter."""
     if offset >= source.size:
         return "not there"
@@ -76,12 +76,12 @@ def byte_of(source: ByteSource, offset: int) -> str:
     return f"0x{one[0]:02x}"
 
 
-def place_of(offset: int, specs: Sequence[TensorSpec], *, width: int) -> str:
+def describe_offset(offset: int, specs: Sequence[TensorSpec], *, width: int) -> str:
     """Name the tensor and the element that contain the byte at `offset`.
 
     `width` is the size of an element: 4 in a model file, which has a header, and 8 in a raw array of the strategy's state.
     """
-    header_size = len(header_bytes(specs)) if width == 4 else 0
+    header_size = len(encode_header(specs)) if width == 4 else 0
     if offset < header_size:
         return "in the header"
     element = (offset - header_size) // width

@@ -11,8 +11,8 @@ from edgetrain.errors import DataInvalid, ObjectNotFound, RunNotFound, StrategyI
 from edgetrain.federated.strategies import state_names
 from edgetrain.rounds.private_round import read_secret
 from edgetrain.rounds.verification.findings import Findings, RoundVerdict, RunVerdict
-from edgetrain.rounds.verification.recomputation import Recomputation, Remade, Start
-from edgetrain.rounds.verification.records import Link, Records, RoundRecords
+from edgetrain.rounds.verification.recomputation import Recomputation, RecomputedRound, RoundInput
+from edgetrain.rounds.verification.records import ChainLink, RecordChecker, RoundRecords
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.strategy_code import read_strategy_code
 
@@ -39,14 +39,16 @@ def verify_run(
     if re.match(keys.ID_PATTERN, run_id) is None or next(iter(runs.keys(keys.run_prefix(run_id))), None) is None:
         raise RunNotFound(f"there is no run {run_id!r}: `edgetrain runs list` lists all runs")
     findings = Findings()
-    records = Records(runs, findings)
+    records = RecordChecker(runs, findings)
     run, sha256 = records.read(keys.run_record(run_id), RunRecord)
     verdicts: tuple[RoundVerdict, ...] = ()
     if run is not None:
-        spec, _ = Records(models, findings).read(keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
-        code = _strategy_code(models, run, findings)
+        spec, _ = RecordChecker(models, findings).read(
+            keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec
+        )
+        code = _read_checked_strategy_code(models, run, findings)
         if spec is not None and code is not None:
-            link = Link(keys.run_record(run_id), 0, sha256)
+            link = ChainLink(keys.run_record(run_id), 0, sha256)
             verification = _Verification(
                 runs,
                 run,
@@ -55,11 +57,13 @@ def verify_run(
                 findings,
                 seeds,
             )
-            verdicts = verification.rounds(link, _last_round(runs, run_id), progress or (lambda _done, _total: None))
+            verdicts = verification.rounds(
+                link, _find_last_round(runs, run_id), progress or (lambda _done, _total: None)
+            )
     return RunVerdict(run_id=run_id, rounds=verdicts, findings=tuple(findings.found))
 
 
-def _strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
+def _read_checked_strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
     """Return the source of a user's own strategy (empty for a built-in one), or None with a finding if it is missing or altered."""
     key = keys.strategy_file(run.input.strategy.code or "")
     try:
@@ -78,7 +82,7 @@ class _Verification:
         self,
         store: ObjectStore,
         run: RunRecord,
-        records: Records,
+        records: RecordChecker,
         recomputation: Recomputation,
         findings: Findings,
         seeds: ObjectStore | None,
@@ -87,71 +91,71 @@ class _Verification:
         self._summed: set[int] = set()
         self._deleted: dict[int, str | None] = {}
         self._records, self._recomputation = records, recomputation
-        self._made: Remade | None = None
+        self._made: RecomputedRound | None = None
         self._last: ClosedRound | None = None
 
-    def rounds(self, link: Link, last: int, progress: Progress) -> tuple[RoundVerdict, ...]:
+    def rounds(self, link: ChainLink, last: int, progress: Progress) -> tuple[RoundVerdict, ...]:
         """Return the verdicts of rounds 1 to `last`. The first round's records refer to `link`."""
         verdicts = []
         try:
             for number in range(1, last + 1):
                 with self._findings.of_round(number):
                     records = self._records.of_round(self._run, number, link, is_last=number == last)
-                    verdicts.append(self._verdict(number, records))
+                    verdicts.append(self._verify_round(number, records))
                 link, self._last = records.link, records.closed
                 progress(number, last)
         finally:
-            self._keep(None)
+            self._keep_for_next_round(None)
         return tuple(verdicts)
 
-    def _verdict(self, number: int, records: RoundRecords) -> RoundVerdict:
+    def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
         closed = records.closed
         links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
             round=number,
             updates=0 if closed is None else len(closed.updates),
-            recomputed=self._remake(number, records),
+            recomputed=self._recompute_and_compare(number, records),
             chained=bool(links) and None not in links,
             closed_sha256=records.link.sha256,
             is_summed=number in self._summed,
             deleted=self._deleted.get(number),
         )
 
-    def _remake(self, number: int, records: RoundRecords) -> bool:
+    def _recompute_and_compare(self, number: int, records: RoundRecords) -> bool:
         """Recompute the round, and return True if it equals what is stored. The result is kept as the next round's input."""
         if records.statistics is not None:
-            self._recomputation.stored(records.statistics)
-        agree = self._records.check(self._run, records, self._base(number))
+            self._recomputation.open_checked(records.statistics)
+        agree = self._records.check(self._run, records, self._get_expected_base(number))
         closed, cohort, sealed = records.closed, records.cohort, records.sealed
         if closed is None or cohort is None or sealed is None:
-            self._keep(None)
+            self._keep_for_next_round(None)
             return False
-        deletions = self._records.deletions(self._run, number)
-        intact, self._deleted[number] = self._recomputation.updates_are_intact(sealed, closed, deletions)
-        start = self._start(number, cohort)
-        if closed.masks is not None and self._recomputation.stored(closed.masks) is None:
+        deletions = self._records.read_deletions(self._run, number)
+        intact, self._deleted[number] = self._recomputation.check_updates(sealed, closed, deletions)
+        start = self._open_round_input(number, cohort)
+        if closed.masks is not None and self._recomputation.open_checked(closed.masks) is None:
             intact = False
-        made, secret = None, self._secret_of(cohort)
+        made, secret = None, self._read_noise_secret(cohort)
         if agree and intact and secret is None:
-            if self._recomputation.resum(closed, cohort, sealed):
+            if self._recomputation.recompute_sums(closed, cohort, sealed):
                 self._summed.add(number)
         elif agree and intact and start is not None:
-            made = self._recomputation.remake(cohort, sealed, start, closed.masks, secret or b"")
+            made = self._recomputation.recompute_round(cohort, sealed, start, closed.masks, secret or b"")
         if made is None:
             # The bytes can still be compared with the record, though not with the updates.
-            self._recomputation.stored(closed.next)
+            self._recomputation.open_checked(closed.next)
             for pointer in closed.state:
-                self._recomputation.stored(pointer)
-            self._keep(None)
+                self._recomputation.open_checked(pointer)
+            self._keep_for_next_round(None)
             return False
         same, is_recorded = self._recomputation.compare(made, closed, cohort, sealed)
         same = self._recomputation.compare_privacy(made, closed, cohort, secret or b"") and same
-        self._keep(made)
+        self._keep_for_next_round(made)
         if not is_recorded:  # the next round started from something else, so it is verified independently
-            self._keep(None)
+            self._keep_for_next_round(None)
         return same
 
-    def _secret_of(self, cohort: Cohort) -> bytes | None:
+    def _read_noise_secret(self, cohort: Cohort) -> bytes | None:
         """Return the secret of the round's noise. It is empty if another party added the noise, and None if it cannot be read."""
         if cohort.seeded_privacy is None:
             return b""
@@ -166,7 +170,7 @@ class _Verification:
             self._findings.add("altered", key, str(error))
         return None
 
-    def _base(self, number: int) -> ModelPointer | None:
+    def _get_expected_base(self, number: int) -> ModelPointer | None:
         """Return the model from which round `number` must start, if the previous record exists."""
         if number == 1:
             return ModelPointer(key=keys.global_model(self._run.run_id, 0), sha256=self._run.initial_sha256)
@@ -174,30 +178,30 @@ class _Verification:
             return ModelPointer(key=keys.global_model(self._run.run_id, number - 1), sha256=self._made.model.sha256())
         return None if self._last is None else self._last.next
 
-    def _start(self, number: int, cohort: Cohort) -> Start | None:
+    def _open_round_input(self, number: int, cohort: Cohort) -> RoundInput | None:
         """Return the round's input: the previous round's recomputed model and state, or else the stored ones if they match their record."""
         if self._made is not None:
-            return self._made.start()
+            return self._made.as_next_input()
         # After the first round, such an error was already found in the round that made the object.
-        model = self._recomputation.stored(cohort.base, report=number == 1)
+        model = self._recomputation.open_checked(cohort.base, report=number == 1)
         names = state_names(self._recomputation.strategy())
         if number == 1 or not names or model is None:
-            return None if model is None else Start(model, None)
+            return None if model is None else RoundInput(model, None)
         arrays = {}
         for pointer in () if self._last is None else self._last.state:
-            source = self._recomputation.stored(pointer, report=False)
+            source = self._recomputation.open_checked(pointer, report=False)
             if source is not None:
                 arrays[pointer.name] = source
-        return Start(model, arrays) if arrays.keys() == set(names) else None
+        return RoundInput(model, arrays) if arrays.keys() == set(names) else None
 
-    def _keep(self, made: Remade | None) -> None:
+    def _keep_for_next_round(self, made: RecomputedRound | None) -> None:
         """Keep `made` as the next round's input, and delete the temporary files of the previous one."""
         if self._made is not None:
             self._made.close()
         self._made = made
 
 
-def _last_round(store: ObjectStore, run_id: str) -> int:
+def _find_last_round(store: ObjectStore, run_id: str) -> int:
     """Return the last closed round, by any of its objects, so that one missing record does not hide the others.
 
     A round with a model but without a record and an evaluation is just being closed.

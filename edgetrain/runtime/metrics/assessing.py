@@ -5,14 +5,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SHORT_METRICS, Kind, TaskSpec
 from edgetrain.contracts.assessment import MAX_CONFUSED_CLASSES, Assessment, ClassCounts, NumberErrors, WorstExample
 from edgetrain.contracts.metrics import ACCURACIES, main_metric
 from edgetrain.runtime.metrics.task_metrics import answers_of
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 Interval = tuple[float, float]
 #: The normal distribution's quantile for 95 % confidence.
 Z: Final = 1.959964

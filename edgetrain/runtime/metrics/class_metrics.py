@@ -9,7 +9,8 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-Array = npt.NDArray[np.float64]
+from edgetrain.support.array_types import Float64
+
 Flags = npt.NDArray[np.bool_]
 Counts = npt.NDArray[np.int64]
 #: Keras's default in `top_k_categorical_accuracy`.
@@ -40,12 +41,12 @@ class Answers:
         return np.asarray(self.given[:, None] == np.arange(self.raw.shape[1]) if self.is_exclusive else self.given > 0)
 
     @cached_property
-    def logits(self) -> Array:
+    def logits(self) -> Float64:
         """Return the logits in float64, for precise sums."""
         return self.raw.astype(np.float64)
 
     @cached_property
-    def log_chances(self) -> Array:
+    def log_chances(self) -> Float64:
         """Return the logarithms of the probabilities."""
         if self.is_exclusive:
             return self.logits - np.logaddexp.reduce(self.logits, axis=1, keepdims=True)
@@ -80,12 +81,12 @@ class Answers:
         logits = chances - np.log1p(-np.minimum(np.exp(chances), 1 - EPSILON**2)) if self.is_exclusive else self.logits
         return Answers(self.truth[:, self.counted].reshape(-1, 1), logits.reshape(-1, 1), self.only_defined)
 
-    def mean(self, values: Sequence[float] | Array, otherwise: float) -> float:
+    def mean(self, values: Sequence[float] | Float64, otherwise: float) -> float:
         """Return the mean of the labels' values. Without any, the metric is undefined."""
         return mean_of(values, otherwise, only_defined=self.only_defined)
 
 
-def mean_of(values: Sequence[float] | Array, otherwise: float, *, only_defined: bool) -> float:
+def mean_of(values: Sequence[float] | Float64, otherwise: float, *, only_defined: bool) -> float:
     """Return the mean of values; without any, NaN or `otherwise`."""
     return float(np.mean(values)) if len(values) else math.nan if only_defined else otherwise
 
@@ -262,12 +263,12 @@ def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:
     return mean_of(shares[of > 0 if only_defined else counts.any(0)], 0.0, only_defined=only_defined)
 
 
-def _columns(answers: Answers) -> Iterator[tuple[Flags, Array]]:
+def _columns(answers: Answers) -> Iterator[tuple[Flags, Float64]]:
     """Yield for each counted label which examples have it, and the logarithms of their probabilities."""
     return zip(answers.truth[:, answers.counted].T, answers.log_chances[:, answers.counted].T, strict=True)
 
 
-def _area(has: Flags, chances: Array) -> float:
+def _area(has: Flags, chances: Float64) -> float:
     """Return the area under the receiver operating characteristic, computed from ranks. Equal probabilities share their ranks."""
     _, places, counts = np.unique(chances, return_inverse=True, return_counts=True)
     ranks = (np.cumsum(counts) - (counts - 1) / 2)[places]
@@ -275,7 +276,7 @@ def _area(has: Flags, chances: Array) -> float:
     return float((ranks[has].sum() - positive * (positive + 1) / 2) / (positive * (len(has) - positive)))
 
 
-def _margins(answers: Answers) -> Array:
+def _margins(answers: Answers) -> Float64:
     """Return by how much each label misses a margin of 1. Two classes are treated as one label, the second class."""
     truth, logits = answers.truth[:, answers.counted], answers.logits[:, answers.counted]
     if answers.counted.start:

@@ -1,16 +1,13 @@
 """Compute the metrics that a task defines as functions, with its program's signature for them."""
 
 from collections.abc import Callable
-from typing import Any
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.runtime import signatures
 from edgetrain.runtime.weighting import weighting_of
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 
 def own_metrics(

@@ -4,10 +4,9 @@ import math
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
 from edgetrain.contracts.trainers import EXAMPLES
@@ -20,11 +19,10 @@ from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
 from edgetrain.runtime.own_data import Inputs, as_array
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.support.array_types import Array, Float32
 
-Float32 = npt.NDArray[np.float32]
-Array = npt.NDArray[Any]
 #: Returns a task's own metrics for labels, answers, and which of them are counted.
 Measure = Callable[[Array, Float32, Array | None], dict[str, float]]
 #: Average precision also needs detections with low scores.

@@ -15,12 +15,12 @@ import numpy.typing as npt
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
-from edgetrain.runtime.metrics.tallies import EXAMPLES, MOST_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
+from edgetrain.runtime.training_program import TrainingProgram
 
 #: A variance is counted in this fraction, and each fraction outweighs the rows of all exact tallies.
 FRACTION: Final = 16
-UNIT: Final = MOST_EXAMPLES
+UNIT: Final = MAX_EXAMPLES
 
 
 class NoisyAccuracy(NamedTuple):
@@ -54,7 +54,7 @@ def noisy_tally_of(
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:
     """Return whether a tally has noise, or a sum has a tally with noise. Without its noisy sites, such a sum has no rows."""
     is_marked = tally[ROWS] < 0 or (tally[ROWS] == 0 and tally[EXAMPLES] > 0)
-    return find_noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MOST_EXAMPLES
+    return find_noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MAX_EXAMPLES
 
 
 def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:

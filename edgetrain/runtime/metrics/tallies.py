@@ -8,7 +8,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -36,16 +36,16 @@ from edgetrain.runtime.metrics.tally_parts import (
 )
 from edgetrain.runtime.own_data import Inputs
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 Tally = npt.NDArray[np.int64]
 #: Positions of the examples, and of the rows: the examples, or their steps that are not padding.
 EXAMPLES, ROWS, HEAD = range(3)
 #: Bins of a histogram of scores. A metric whose histograms would get fewer than the fewest is left out.
-MOST_BINS: Final = 1024
-FEWEST_BINS: Final = 64
+MAX_BINS: Final = 1024
+MIN_BINS: Final = 64
 #: More than all clients of a sum can have.
-MOST_EXAMPLES: Final = 2**31
+MAX_EXAMPLES: Final = 2**31
 #: A share that was computed in float32 may be beyond its range by this much.
 ROUNDING: Final = 1e-4
 #: The most numbers that the counts for a constant box take.
@@ -174,7 +174,7 @@ def counted_metrics(
 
 def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:
     """Return why no test examples can have this tally or sum of tallies, or None. A lie that is plausible goes unnoticed."""
-    if not 0 <= tally[EXAMPLES] <= MOST_EXAMPLES or tally[ROWS] < 0:
+    if not 0 <= tally[EXAMPLES] <= MAX_EXAMPLES or tally[ROWS] < 0:
         return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
     if not tally[EXAMPLES] and tally.any():
         return "it has counts, but no examples"
@@ -288,16 +288,16 @@ def _layout_of(spec: TaskSpec, constant_box: bool) -> _Layout:
     parts, metrics = dict[str, Part](), dict[str, tuple[Part, Formula]]()
     for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
         part, formula = recipe_of(spec, metric)
-        if _size({**parts, part.name: part}.values(), FEWEST_BINS) <= limits.TALLY_NUMBERS:
+        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name], metrics[metric] = part, (part, formula)
     if constant_box and spec.kind == "detection" and "ap50" in metrics:
-        room = limits.TALLY_NUMBERS - _size(parts.values(), FEWEST_BINS)
+        room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
         part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
         if part.fixed <= room:
             parts[part.name], metrics[part.name] = part, (part, formula)
     histograms = sum(part.histograms for part in parts.values())
     return _Layout(
-        parts, metrics, min(MOST_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
+        parts, metrics, min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
     )
 
 

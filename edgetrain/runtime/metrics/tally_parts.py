@@ -5,10 +5,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property, partial
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import NumberErrors
@@ -16,13 +15,21 @@ from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.detection.baselines import best_constant, count_hits, grid_boxes
 from edgetrain.detection.scoring import Matches, matches_of
 from edgetrain.detection.thresholds import ScoreCounts
-from edgetrain.federated.sums.wide_sums import FRACTION, LARGEST, WIDTH, digits_of, numbers_in, products_of, sum_of
+from edgetrain.federated.sums.wide_sums import (
+    FRACTION,
+    LARGEST,
+    WIDTH,
+    compute_sum,
+    compute_sum_of_products,
+    decode_digits,
+    encode_digits,
+)
 from edgetrain.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
 from edgetrain.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
 from edgetrain.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.runtime.metrics.task_metrics import answers_of, measured, numbers_of
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: Metric -> the weight of a label's examples in its divisor; the rest is that of the predictions.
 SHARES: Final = {"precision": 0.0, "recall": 1.0, "f1_score": 0.5}
 #: Cell of the confusion matrix -> the factors of all labels, the correct predictions, the examples and the predictions in it.
@@ -100,7 +107,7 @@ class Part:
         """
         total = one + other
         if self.digits_from is not None:
-            total[self.digits_from :] = digits_of(numbers_in(total[self.digits_from :]))
+            total[self.digits_from :] = encode_digits(decode_digits(total[self.digits_from :]))
         return total
 
     def size(self, bins: int) -> int:
@@ -169,11 +176,11 @@ def counted_mean(mean: float, rows: int) -> Counts:
     """Return 0 and a metric's sum over the rows; or 1 and zeros, if it is not a number or too large."""
     total = mean * rows
     is_number = abs(total) < LARGEST
-    return np.array([not is_number, *digits_of([Fraction(total if is_number else 0)])], np.int64)
+    return np.array([not is_number, *encode_digits([Fraction(total if is_number else 0)])], np.int64)
 
 
 def _mean(sums: Counts, rows: int, _: bool) -> float:
-    return math.nan if sums[0] else float(numbers_in(sums[1:])[0] / rows)
+    return math.nan if sums[0] else float(decode_digits(sums[1:])[0] / rows)
 
 
 # --- counts of predictions ----------------------------------------------------------------------------------------
@@ -204,10 +211,16 @@ def _count_moments(sample: Sample, _: int) -> Counts:
     truth, predicted = numbers_of(
         sample.labels, sample.answers, None if sample.spec.kind == "regression" else sample.classes
     )
-    return digits_of(
+    return encode_digits(
         total
         for t, e in zip(truth.T, (predicted - truth).T, strict=True)
-        for total in (sum_of(t), products_of(t, t), sum_of(e), products_of(e, e), products_of(t, e))
+        for total in (
+            compute_sum(t),
+            compute_sum_of_products(t, t),
+            compute_sum(e),
+            compute_sum_of_products(e, e),
+            compute_sum_of_products(t, e),
+        )
     )
 
 
@@ -215,7 +228,7 @@ def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
     """Return the errors of each predicted number, from the sums of the part `moments`."""
     errors = []
     for own in sums.reshape(-1, 5 * WIDTH):
-        t, tt, e, ee, _ = (total / rows for total in numbers_in(own))
+        t, tt, e, ee, _ = (total / rows for total in decode_digits(own))
         variance = tt - t * t if tt - t * t > NO_VARIANCE else 0
         errors.append(
             NumberErrors(
@@ -229,7 +242,7 @@ def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> flo
     """Return R² or a correlation (`edgetrain.runtime.metrics.number_metrics`), averaged over the numbers."""
     values = []
     for own in sums.reshape(-1, 5 * WIDTH):
-        t, tt, e, ee, te = (total / rows for total in numbers_in(own))
+        t, tt, e, ee, te = (total / rows for total in decode_digits(own))
         true = tt - t * t if tt - t * t > NO_VARIANCE else Fraction(0)
         both = true + te - t * e
         predicted = max(2 * both - true + ee - e * e, Fraction(0))
@@ -297,18 +310,18 @@ def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
     return np.concatenate([objects, counts.reshape(-1)])
 
 
-def score_counts_of(sums: Counts, classes: int, pictures: int) -> ScoreCounts:
+def score_counts_of(sums: Counts, classes: int, images: int) -> ScoreCounts:
     """Return the detections of all classes by their scores, from the sums of the part `ap50`."""
     right, wrong = np.maximum(sums[classes:], 0).reshape(classes, 2, -1).sum(0, np.float64).repeat(SCORES_IN_BIN, 1)
     edges = np.linspace(_logit(TOP_SCORE), _logit(MIN_SCORE), len(right) + 1)
     scores = 1 / (1 + np.exp(-(edges[1:] + edges[:-1]) / 2))
-    return ScoreCounts(scores, right / SCORES_IN_BIN, wrong / SCORES_IN_BIN, int(sums[:classes].sum()), pictures)
+    return ScoreCounts(scores, right / SCORES_IN_BIN, wrong / SCORES_IN_BIN, int(sums[:classes].sum()), images)
 
 
-def class_counts_of(sums: Counts, classes: int, pictures: int) -> dict[int, ScoreCounts]:
+def class_counts_of(sums: Counts, classes: int, images: int) -> dict[int, ScoreCounts]:
     """Return the detections of each class by their scores, from the same sums."""
     histograms = sums[classes:].reshape(classes, -1)
-    return {label: score_counts_of(np.append(sums[label], own), 1, pictures) for label, own in enumerate(histograms)}
+    return {label: score_counts_of(np.append(sums[label], own), 1, images) for label, own in enumerate(histograms)}
 
 
 def _logit(scores: Array | float) -> Array:

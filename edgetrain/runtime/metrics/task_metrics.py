@@ -3,16 +3,15 @@
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SHORT_METRICS, Kind
 from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS, Answers
 from edgetrain.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: The usual loss of each kind of task.
 LOSS_OF_KIND: Final[dict[Kind, str]] = {
     "classification": "softmax_cross_entropy",

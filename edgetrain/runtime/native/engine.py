@@ -4,10 +4,9 @@ import ctypes
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import prod
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
@@ -20,11 +19,10 @@ from edgetrain.runtime.native.library import Library
 from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, MEASURE, STORE, UPDATE
 from edgetrain.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
 from edgetrain.runtime.steps import Batch, Part, Rule
+from edgetrain.support.array_types import Array, Float32
 
-Float32 = npt.NDArray[np.float32]
-Array = npt.NDArray[Any]
 #: Inference takes more examples at once than a step, up to this many, if all their results fit into this many numbers.
-MOST_INFERRED: Final = 96
+MAX_INFERRED: Final = 96
 CACHED_NUMBERS: Final = 1 << 17
 #: Threads share the copying of an array with this many numbers.
 COPIED_IN_THREADS: Final = 1 << 16
@@ -232,4 +230,4 @@ class NativeEngine:
 def _room(steps: Sequence[LaidStep], spec: TaskSpec) -> int:
     """Return the batch size to allocate. Small networks infer faster in batches that are larger than a step's."""
     numbers = spec.seen.size + sum(max(laid.shapes.result.size, laid.shapes.largest) for laid in steps)
-    return max(spec.program_batch, min(MOST_INFERRED, CACHED_NUMBERS // numbers))
+    return max(spec.program_batch, min(MAX_INFERRED, CACHED_NUMBERS // numbers))

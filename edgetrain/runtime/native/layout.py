@@ -17,8 +17,8 @@ LOSSES: Final = (
     *("hinge", "squared_hinge", *OF_DETECTORS),
 )
 #: Elements of one array, over a whole batch: C has offsets of 32 bits.
-MOST_ELEMENTS: Final = 2**31 - 1
-MOST_STEPS: Final = 4096
+MAX_ELEMENTS: Final = 2**31 - 1
+MAX_STEPS: Final = 4096
 #: Operators that only give their source another shape.
 VIEWS: Final = ("flatten", "reshape")
 
@@ -64,13 +64,13 @@ def laid_out(spec: TaskSpec) -> list[LaidStep]:
 
 
 def _check_sizes(spec: TaskSpec) -> None:
-    if len(spec.plan) > MOST_STEPS:
-        raise ProgramInvalid(f"the plan in task.json has {len(spec.plan)} steps: expected at most {MOST_STEPS}")
+    if len(spec.plan) > MAX_STEPS:
+        raise ProgramInvalid(f"the plan in task.json has {len(spec.plan)} steps: expected at most {MAX_STEPS}")
     for tensors, count in ((spec.weights, 1), ((spec.seen, *spec.y), spec.program_batch)):
         for tensor in tensors:
-            if min(tensor.shape, default=1) < 1 or tensor.size * count > MOST_ELEMENTS:
+            if min(tensor.shape, default=1) < 1 or tensor.size * count > MAX_ELEMENTS:
                 raise ProgramInvalid(
-                    f"{tensor.name} in task.json is {list(tensor.shape)}: expected 1 to {MOST_ELEMENTS // count} numbers"
+                    f"{tensor.name} in task.json is {list(tensor.shape)}: expected 1 to {MAX_ELEMENTS // count} numbers"
                 )
 
 
@@ -95,8 +95,8 @@ def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
     shapes = kind.shapes(step, sources, [spec.weights[weight].shape for weight in step.weights])
     if min(shapes.result) < 1:
         raise Misfit(f"nothing is left of {sources[0]}")
-    if max(shapes.result.size, shapes.largest) * spec.program_batch > MOST_ELEMENTS:
-        raise Misfit(f"its result is larger than {MOST_ELEMENTS} numbers")
+    if max(shapes.result.size, shapes.largest) * spec.program_batch > MAX_ELEMENTS:
+        raise Misfit(f"its result is larger than {MAX_ELEMENTS} numbers")
     return shapes
 
 

@@ -31,8 +31,9 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.federated.privacy.noise import BLOCK, MAX_SIGMA, Int64, discrete_gaussian
+from edgetrain.federated.privacy.noise import BLOCK, MAX_SIGMA, discrete_gaussian
 from edgetrain.runtime.native.library import load_library
+from edgetrain.support.array_types import Int64
 
 KEY_BYTES: Final = 32
 #: Sigma is at least this many widths of a strip, and less than twice as many.
@@ -41,7 +42,7 @@ STRIPS_IN_SIGMA: Final = 128
 TOO_WIDE: Final = 2.0**50
 #: The strips end after this many sigma.
 FURTHEST: Final = 9
-MOST_STRIPS: Final = 4096
+MAX_STRIPS: Final = 4096
 #: The alias table has this many columns, each of HEIGHT equally likely cells.
 COLUMNS: Final = 1 << 10
 HEIGHT: Final = 1 << 11
@@ -94,8 +95,8 @@ class Tables(ctypes.Structure):
     _fields_ = (
         ("shift", ctypes.c_uint64),  # w = 2^shift
         ("curvature", ctypes.c_uint64),  # w^2 / (2 sigma^2), in units of 2^-78
-        ("starts", ctypes.c_uint64 * MOST_STRIPS),  # of the caps, when they are stacked
-        ("tops", ctypes.c_uint64 * MOST_STRIPS),  # the curve at the start of each strip, in the caps' units
+        ("starts", ctypes.c_uint64 * MAX_STRIPS),  # of the caps, when they are stacked
+        ("tops", ctypes.c_uint64 * MAX_STRIPS),  # the curve at the start of each strip, in the caps' units
         ("columns", ctypes.c_uint32 * COLUMNS),  # a column's own cells * COLUMNS + the owner of its other cells
     )
 

@@ -6,7 +6,7 @@ from math import prod
 from typing import Final, NamedTuple
 
 from edgetrain.contracts import PlannedOperator, PlanStep
-from edgetrain.contracts.plans import MOST_SOURCES, CellKind
+from edgetrain.contracts.plans import MAX_SOURCES, CellKind
 
 Dimensions = tuple[int, ...]
 RANK_OF_IMAGE, RANK_OF_KERNEL = 3, 4
@@ -239,9 +239,9 @@ KINDS: Final[Mapping[PlannedOperator, Kind]] = {
     "activation": Kind(_same, settings=("activation",)),
     "rescaling": Kind(_same, settings=("scale", "offset")),
     "upsampling": Kind(_upsampling, settings=("size",)),
-    "add": Kind(_combining, (1, MOST_SOURCES), settings=_LAST),
+    "add": Kind(_combining, (1, MAX_SOURCES), settings=_LAST),
     "multiply": Kind(_combining, (2, 2), settings=_LAST),
-    "concatenate": Kind(_concatenate, (1, MOST_SOURCES)),
+    "concatenate": Kind(_concatenate, (1, MAX_SOURCES)),
     "flatten": Kind(_given),
     "reshape": Kind(_given, settings=("shape",)),
     "crop": Kind(_crop, settings=("shape", "start")),

@@ -6,7 +6,7 @@ from math import inf, prod
 from typing import Any, Final, get_args
 
 from edgetrain.contracts import PlannedOperator, TaskSpec
-from edgetrain.contracts.plans import MOST_SOURCES, CellKind, PlannedActivation, PlannedCell
+from edgetrain.contracts.plans import MAX_SOURCES, CellKind, PlannedActivation, PlannedCell
 from edgetrain.runtime.native.layout import LOSSES, LaidStep
 
 #: In the order of their numbers in C.
@@ -19,7 +19,7 @@ ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
 OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
 #: What a pass does with gradients.
 DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
-MOST_THREADS: Final = 32
+MAX_THREADS: Final = 32
 #: Work counts this many times when C decides whether to split it. Tests raise it, so that small networks are split too.
 MAGNIFIED: Final = 1
 
@@ -33,7 +33,7 @@ class Step(ctypes.Structure):
 
     _fields_ = (
         *_fields(ctypes.c_int32, "operator source_count"),
-        ("sources", ctypes.c_int32 * MOST_SOURCES),
+        ("sources", ctypes.c_int32 * MAX_SOURCES),
         *_fields(ctypes.c_int32 * 3, "first other computed out"),
         *_fields(ctypes.c_int32 * 8, "window pool"),
         *_fields(ctypes.c_int32, "weight bias mean variance activation groups causal first_channel"),
@@ -89,7 +89,7 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: in
         for weight, factors in zip(laid.step.weights, laid.step.penalties, strict=False):
             weights[weight].l1, weights[weight].l2 = factors
     sizes = spec.seen.size, spec.y[0].size, prod(spec.steps) * spec.weighted, spec.noise
-    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss), min(threads, MOST_THREADS), MAGNIFIED
+    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss), min(threads, MAX_THREADS), MAGNIFIED
     return Description((Step * len(steps))(*map(_in_c, steps)), weights, ctypes.pointer(Rule()), *sizes, *counts)
 
 

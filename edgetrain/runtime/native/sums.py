@@ -2,8 +2,9 @@
 
 import numpy as np
 
-from edgetrain.federated.sums.aggregation import MAGIC, AddScaled, Float32, Float64, Int64, add_scaled
+from edgetrain.federated.sums.aggregation import MAGIC, AddScaled, add_scaled
 from edgetrain.runtime.native.library import load_library
+from edgetrain.support.array_types import Float32, Float64, Int64
 
 
 def fastest_sums() -> AddScaled:

@@ -9,8 +9,9 @@ from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.metrics.class_metrics import OF_CHOICES
-from edgetrain.runtime.trainers.arrays import Array, array_of
+from edgetrain.runtime.trainers.arrays import array_of
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.support.array_types import Array
 
 #: Answers and their labels, with a row for each example, step or pixel.
 Rows = tuple[Array, Array]

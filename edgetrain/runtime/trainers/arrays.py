@@ -4,13 +4,11 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain.federated.headers import METADATA
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.support.array_types import Array, Float32
 
-Array = npt.NDArray[Any]
-Float32 = npt.NDArray[np.float32]
 #: float32 has all whole numbers up to this one.
 LARGEST_WHOLE: Final = 2**24
 #: Endings of the names that PyTorch and Keras give to moving means and variances.

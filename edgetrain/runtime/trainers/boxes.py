@@ -18,8 +18,9 @@ from edgetrain.detection.output_formats import (
     select_detections,
 )
 from edgetrain.errors import ModelDiverged
-from edgetrain.runtime.trainers.arrays import Array, array_of
+from edgetrain.runtime.trainers.arrays import array_of
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.support.array_types import Array
 
 
 def list_objects(padded: Array) -> Array:

@@ -16,7 +16,7 @@ from typing import Any, Final, Self
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ClientSettings, ExamplePrivacy
+from edgetrain.contracts import MAX_EXAMPLE_NOISE, MIN_EXAMPLE_NOISE, ClientSettings, ExamplePrivacy
 from edgetrain.contracts.trainers import DP_SGD
 from edgetrain.federated.privacy.examples import is_dominated
 from edgetrain.runtime.steps import count_for_dp_sgd
@@ -86,14 +86,14 @@ def _declared_in(entry: Any) -> Declared:
 def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
     match triple:
         case (int() | float() | np.number() as noise, int() | float() | np.number() as rate, Integral() as steps):
-            if float(noise) >= LEAST_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
+            if float(noise) >= MIN_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
                 # Not validated, because a large site's rate may be below that of any run.
-                counted = min(float(noise), MOST_EXAMPLE_NOISE)
+                counted = min(float(noise), MAX_EXAMPLE_NOISE)
                 kind = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=counted, sampling_rate=float(rate))
                 return kind, int(steps)
             raise Misused(
                 f"train declares {steps} steps with the noise multiplier {noise} at the sampling rate {rate}: expected steps from 1, "
-                f"noise from {LEAST_EXAMPLE_NOISE}, and a rate above 0 and at most 1"
+                f"noise from {MIN_EXAMPLE_NOISE}, and a rate above 0 and at most 1"
             )
     raise Misused(f"train declares {DP_SGD} with {str(triple)[:80]}: {EXPECTED}")
 

@@ -9,13 +9,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, PARAMETERS
-from edgetrain.runtime.trainers.arrays import Array, like
+from edgetrain.runtime.trainers.arrays import like
 from edgetrain.runtime.trainers.calls import Misused
 from edgetrain.runtime.trainers.flower_apps import App, Node, is_client_app
 from edgetrain.runtime.trainers.flower_configs import Config, Given, Values, file_beside_caller, run_config_of
 from edgetrain.runtime.trainers.nameless import numbered
 from edgetrain.runtime.trainers.parameters import Parameter, parameters_of
 from edgetrain.runtime.trainers.supplied import SUPPLIED, Supplied
+from edgetrain.support.array_types import Array
 
 #: The entries of a training's metrics that are taken as its loss, the first that is there.
 LOSSES: Final = ("train_loss", "loss")

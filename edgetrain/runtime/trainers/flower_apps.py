@@ -10,9 +10,9 @@ from typing import Any, Final, NamedTuple
 
 from edgetrain.contracts.trainers import EXAMPLES, PARAMETERS
 from edgetrain.runtime.own_data import Uncounted
-from edgetrain.runtime.trainers.arrays import Array
 from edgetrain.runtime.trainers.calls import Misused
 from edgetrain.runtime.trainers.flower_configs import NODE_FILE, Config, Values, node_config_of, overridden
+from edgetrain.support.array_types import Array
 
 #: The type of a message -> how the names of its records begin for a `client_fn`, before `ins` or `res`.
 OF_CLIENT_FN: Final = {"train": "fit", "evaluate": "evaluate"}

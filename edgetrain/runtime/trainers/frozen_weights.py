@@ -11,8 +11,9 @@ import safetensors.numpy
 
 from edgetrain.contracts.trainers import FrozenPart, TrainerFile, TrainerSpec
 from edgetrain.errors import ProgramInvalid
-from edgetrain.runtime.trainers.arrays import Array, array_of, by_name
+from edgetrain.runtime.trainers.arrays import array_of, by_name
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.support.array_types import Array
 from edgetrain.support.delivery import Delivery
 from edgetrain.support.pieces import verified
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Final
 
-from edgetrain.runtime.trainers.arrays import Array
+from edgetrain.support.array_types import Array
 
 #: The end of a row of vectors of one length, in the letters of `_letter`. `[` is a matrix before the row, and `]` a counter after it.
 #: The first pattern that matches is a layer, and its group has the statistics.

@@ -9,8 +9,8 @@ import numpy as np
 from edgetrain.contracts import ClientSettings
 from edgetrain.contracts.trainers import PARAMETERS, PLAIN_SETTINGS
 from edgetrain.runtime.steps import Correction, Rows, batches
-from edgetrain.runtime.trainers.arrays import Float32
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.support.array_types import Float32
 
 #: The arguments that `train` and `evaluate` get by position.
 FIRST: Final = ("weights", "x", "y")

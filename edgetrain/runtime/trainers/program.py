@@ -18,11 +18,10 @@ from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, Progr
 from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
 from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
-from edgetrain.runtime.program import Outcome, TrainingProgram
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
 from edgetrain.runtime.trainers.answers import pieces_of
-from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
+from edgetrain.runtime.trainers.arrays import array_of, as_given, like
 from edgetrain.runtime.trainers.boxes import list_objects, pad_detections
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
@@ -33,6 +32,8 @@ from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
 from edgetrain.runtime.trainers.supplied import SUPPLIED, complete, examples_in
+from edgetrain.runtime.training_program import Outcome, TrainingProgram
+from edgetrain.support.array_types import Array, Float32
 from edgetrain.support.delivery import NO_FILES, Delivery
 
 #: Seeds are below this, which every framework accepts.

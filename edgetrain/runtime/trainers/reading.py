@@ -13,7 +13,7 @@ SPLIT: Final = "split"
 #: The parameters after the folder that Edgetrain fills in: the split, and the fields of `Reader`.
 OFFERED: Final = (SPLIT, "client", "client_number", "client_count")
 #: A tuple or a dict of at most this many collections has the columns or the splits of the data, not their examples.
-MOST_COLUMNS: Final = 8
+MAX_COLUMNS: Final = 8
 #: The items that show what a collection has.
 LOOKED_AT: Final = 20
 
@@ -81,7 +81,7 @@ def _has_columns(returned: Sized) -> bool:
     if not isinstance(returned, list | tuple | Mapping) or not returned:
         return False
     members = returned.values() if isinstance(returned, Mapping) else returned
-    if len(returned) > MOST_COLUMNS:  # only a plain dict is looked into: another mapping may load its values
+    if len(returned) > MAX_COLUMNS:  # only a plain dict is looked into: another mapping may load its values
         return type(returned) is dict and _is_table(returned)
     if not all(map(_is_collection, members)):
         return False

@@ -19,7 +19,7 @@ from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.encoding import Counts, count_labels, encoding_of, identity_of
 from edgetrain.sdk.data.sampled_tests import HeldOutSample
-from edgetrain.sdk.data.stored_pictures import StoredPictures
+from edgetrain.sdk.data.stored_pictures import StoredImages
 from edgetrain.sdk.data.task_data import (
     Check,
     dataset_id_of,
@@ -48,7 +48,7 @@ class _Import:
     #: Keys that exist from an interrupted import of the same data.
     existing: frozenset[str]
     encoding: Encoding
-    pictures: StoredPictures | None
+    pictures: StoredImages | None
     clients: dict[str, ClientData] = field(default_factory=dict)
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
@@ -137,10 +137,10 @@ def store_clients(
         return existing_index
     existing = frozenset(data.keys(keys.dataset_prefix(task.name, dataset_id)))
     bucket = federation.outputs.data_bucket
-    pictures = StoredPictures(data, bucket, task.name, source.labels) if task.kind == "detection" else None
-    done = _Import(data, task.name, dataset_id, existing, encoding, pictures)
-    if pictures is not None or source.kind == ClassFolders.kind:  # a function holds them in memory
-        test_examples = min(test_examples, max(1, limits.MEASURED_PICTURES_BYTES // task.x.size))
+    images = StoredImages(data, bucket, task.name, source.labels) if task.kind == "detection" else None
+    done = _Import(data, task.name, dataset_id, existing, encoding, images)
+    if images is not None or source.kind == ClassFolders.kind:  # a function holds them in memory
+        test_examples = min(test_examples, max(1, limits.MEASURED_IMAGES_BYTES // task.x.size))
     tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_stored(done, source, check)):
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
@@ -165,7 +165,7 @@ def store_clients(
         else None,
         validation_examples=len(validations),
         labels=source.labels,
-        pictures=None if pictures is None else pictures.finish(dataset_id),
+        pictures=None if images is None else images.finish(dataset_id),
         source={
             **settings,
             "imported_with": __version__,

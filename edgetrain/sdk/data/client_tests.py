@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.checks.client_settings import settings_of_run
@@ -18,8 +17,7 @@ from edgetrain.sdk.data.encoding import Counts, count_labels
 from edgetrain.sdk.data.task_data import Y, dataset_id_of, make_current, sha256_of, store_index, store_part
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.stores.strategy_code import read_strategy_code
-
-Array = npt.NDArray[np.generic]
+from edgetrain.support.array_types import Array
 
 #: Of a client's examples, for measuring its own model in a simulation.
 OWN_MODELS_SHARE: Final = 0.1

@@ -1,14 +1,14 @@
 """Random sample of examples that do not fit in memory together."""
 
 import heapq
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.sources import Rows
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: Number of examples to read at a time.
 AT_ONCE: Final = 256
 

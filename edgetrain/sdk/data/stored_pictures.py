@@ -17,13 +17,13 @@ EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
 TRAIN, VALIDATION, TEST = PARTS = "train", "validation", "test"
 
 
-class StoredPictures:
+class StoredImages:
     """The images of one import. `put` is thread-safe."""
 
     def __init__(self, data: ObjectStore, bucket: str, task: str, labels: tuple[str, ...]) -> None:
         """Store images in `data`, whose bucket has the name `bucket`."""
         self._data, self._bucket, self._task, self._labels = data, bucket, task, labels
-        self._prefix = keys.pictures_prefix(task)
+        self._prefix = keys.images_prefix(task)
         #: Keys of stored images, also of other data sets.
         self._existing = set(data.keys(self._prefix))
         self._lock = Lock()
@@ -38,11 +38,11 @@ class StoredPictures:
             DataFileInvalid: an image has changed during the import.
         """
         images, annotations, names = PackedList(), PackedList(), set[str]()
-        for picture in part.pictures:
-            entry = self._stored(picture)
+        for image in part.pictures:
+            entry = self._stored(image)
             names.add(entry["file_name"])
             images.add(entry)
-            for thing in picture.objects:
+            for thing in image.objects:
                 annotations.add(thing)
         images.close()
         annotations.close()
@@ -64,19 +64,19 @@ class StoredPictures:
             validation_manifest=validation[1],
         )
 
-    def _stored(self, picture: PictureFile) -> dict[str, Any]:
+    def _stored(self, image: PictureFile) -> dict[str, Any]:
         """Store an image, and return its entry for the COCO file, with its new and its original name."""
-        body = picture.read()
+        body = image.read()
         kind = media_type(body)
         if kind is None:
             raise DataFileInvalid(
-                f"{picture.entry['file_name']} is not an image any longer: the file changed during the import"
+                f"{image.entry['file_name']} is not an image any longer: the file changed during the import"
             )
-        name = keys.picture_name(hashlib.sha256(body).hexdigest(), EXTENSIONS[kind])
+        name = keys.image_name(hashlib.sha256(body).hexdigest(), EXTENSIONS[kind])
         key = self._prefix + name
         if key not in self._existing:
             self._data.put_once(key, body, content_type=kind)
-        return {**picture.entry, "file_name": name, "original_name": picture.entry["file_name"]}
+        return {**image.entry, "file_name": name, "original_name": image.entry["file_name"]}
 
     def _write(self, dataset_id: str, part: str) -> tuple[FileEntry, FileEntry]:
         clients = [self._lists[part][client] for client in sorted(self._lists[part])]

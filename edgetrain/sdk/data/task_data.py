@@ -148,7 +148,7 @@ def encoded_pieces(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = No
 @lru_cache(maxsize=1024)
 def _encode_header(tensors: tuple[tuple[str, tuple[int, ...], str], ...]) -> bytes:
     """Return the header for tensors with these names, shapes and types. Many small clients have the same."""
-    return weights.header_bytes([TensorSpec(name=name, shape=shape, dtype=kind) for name, shape, kind in tensors])
+    return weights.encode_header([TensorSpec(name=name, shape=shape, dtype=kind) for name, shape, kind in tensors])
 
 
 def split_bodies(examples: Examples, split: Split) -> list[tuple[bytes, int]]:

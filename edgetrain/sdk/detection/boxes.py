@@ -8,13 +8,13 @@ from edgetrain.sdk.models.documents import DetectedDocument
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from edgetrain.datasets.boxes.pictures import AnnotatedPicture
+    from edgetrain.datasets.boxes.pictures import AnnotatedImage
     from edgetrain.detection.pictures import Rgb
     from edgetrain.prediction.onnx_detector import OnnxDetector
     from edgetrain.runtime.detector import Detector
 
 
-def annotated(picture: "AnnotatedPicture", labels: "Sequence[str]") -> tuple[ObjectDocument, ...]:
+def annotated(picture: "AnnotatedImage", labels: "Sequence[str]") -> tuple[ObjectDocument, ...]:
     """Return the annotated boxes of an image. `labels` are the class names of its data set."""
     return tuple(
         ObjectDocument(

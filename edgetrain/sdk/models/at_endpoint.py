@@ -17,15 +17,16 @@ from edgetrain import keys, limits
 from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, ServedPointer, TaskSpec
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy
-from edgetrain.prediction.answers import Answers, answers_in
-from edgetrain.prediction.interfaces import served_interface
-from edgetrain.prediction.predictor import Array, Encoded, encoded
+from edgetrain.prediction.answers import Answers, parse_answers
+from edgetrain.prediction.interfaces import read_served_interface
+from edgetrain.prediction.predictor import EncodedInputs, encode_inputs
 from edgetrain.prediction.reading import NPY
 from edgetrain.sdk.models.inputs import inputs_of
 from edgetrain.sdk.models.predictions import Predictions, joined
 from edgetrain.sdk.models.pretrained import VERSION as FIRST_VERSION
 from edgetrain.stores.base import ObjectStore, find_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints, not_promoted
+from edgetrain.support.array_types import Array
 from edgetrain.tables.examples import Form
 from edgetrain.tasks.builtin import objects
 
@@ -59,10 +60,10 @@ def predict_at_endpoint(models: ObjectStore, endpoints: SageMakerEndpoints, task
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = served_description(models, task, version)
-        interface = served_interface(spec, version, models.get).model_copy(update={"task": task})
+        interface = read_served_interface(spec, version, models.get).model_copy(update={"task": task})
         form = Form.of_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
         parts = inputs_of(interface, form, data)
-        examples = [encoded(interface, form, part.inputs, parts.words) for part in parts.parts]
+        examples = [encode_inputs(interface, form, part.inputs, parts.words) for part in parts.parts]
         try:
             return joined(parts, [_answers(endpoints, interface, version, one) for one in examples], version)
         except _OtherVersion as other:
@@ -85,7 +86,9 @@ def served_description(models: ObjectStore, task: str, version: int) -> Detector
     return DetectorSpec.model_validate_json(objects.pretrained_files()[keys.DETECTOR_FILE])
 
 
-def _answers(endpoints: SageMakerEndpoints, interface: ModelInterface, version: int, examples: Encoded) -> Answers:
+def _answers(
+    endpoints: SageMakerEndpoints, interface: ModelInterface, version: int, examples: EncodedInputs
+) -> Answers:
     documents: list[Any] = []
     for batch in _batches(examples, interface.most_instances):
         body = io.BytesIO()
@@ -99,15 +102,15 @@ def _answers(endpoints: SageMakerEndpoints, interface: ModelInterface, version: 
         if reply.version is not None and int(reply.version) != version:
             raise _OtherVersion(int(reply.version))
         documents += json.loads(reply.body)["predictions"]
-    return replace(answers_in(interface, documents), notes=examples.notes)
+    return replace(parse_answers(interface, documents), notes=examples.notes)
 
 
-def _in_whole(message: str, examples: Encoded, first: int) -> str:
+def _in_whole(message: str, examples: EncodedInputs, first: int) -> str:
     """Return the endpoint's message about a request that began with example `first`, with the row's name in the whole input."""
-    return ROW.sub(lambda row: examples.row(first + int(row[1])), message)
+    return ROW.sub(lambda row: examples.name_row(first + int(row[1])), message)
 
 
-def _batches(examples: Encoded, most: int) -> Iterator[Array]:
+def _batches(examples: EncodedInputs, most: int) -> Iterator[Array]:
     """Yield the examples in their order, in arrays that each fit into a request.
 
     Raises:
@@ -121,7 +124,7 @@ def _batches(examples: Encoded, most: int) -> Iterator[Array]:
             batch = []
         if not _fits(1, example):
             raise InputInvalid(
-                f"{examples.row(row)} has {example.nbytes:,} bytes, and an endpoint takes {limits.PREDICTION_BYTES:,}: "
+                f"{examples.name_row(row)} has {example.nbytes:,} bytes, and an endpoint takes {limits.PREDICTION_BYTES:,}: "
                 "use `deployment.models.predict`, which runs the model on this machine",
                 code="input_too_large",
             )

@@ -9,9 +9,9 @@ from edgetrain import keys, limits
 from edgetrain.contracts import FileEntry, Manifest
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ModelNotFound, UsageError
-from edgetrain.federated.weights import views
+from edgetrain.federated.weights import decode_as_views
 from edgetrain.prediction.interfaces import answer_fits
-from edgetrain.prediction.versions import attached_onnx, with_onnx
+from edgetrain.prediction.versions import add_attached_onnx, read_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.exports import Exporter, NoExport
 from edgetrain.sdk.models.registry import checked_files
@@ -31,13 +31,13 @@ def attach_onnx(
         TaskInvalid: `export` fails, or its model does not fit the task.
         UsageError: the model or its answer is too large, or `export` writes another one than is attached.
     """
-    attached = attached_onnx(manifest.task, manifest.version, federation.models.get)
-    whole, is_attached = with_onnx(manifest, federation.models.get), attached is not None
+    attached = read_attached_onnx(manifest.task, manifest.version, federation.models.get)
+    whole, is_attached = add_attached_onnx(manifest, federation.models.get), attached is not None
     if attached is not None:
         _check_size(attached[0], attached[0].files[0].size, on_devices=on_devices)
     if is_attached and not compare:
         return whole
-    weights = views(checked_files(federation, manifest, [keys.WEIGHTS_FILE])[keys.WEIGHTS_FILE])
+    weights = decode_as_views(checked_files(federation, manifest, [keys.WEIGHTS_FILE])[keys.WEIGHTS_FILE])
     try:
         files = exporter.exported_onnx(weights)
     except NoExport as error:
@@ -47,7 +47,7 @@ def attach_onnx(
     if not is_attached:
         _check_size(_described(files), len(files[keys.ONNX_FILE]), on_devices=on_devices)
         _store(federation.models, manifest, files)
-        whole = with_onnx(manifest, federation.models.get)  # another process may have been first
+        whole = add_attached_onnx(manifest, federation.models.get)  # another process may have been first
     if not _answer_alike(checked_files(federation, whole, (keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE)), files):
         task, version = manifest.task, manifest.version
         raise UsageError(

@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
-import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, TaskSpec
@@ -22,7 +21,7 @@ from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.detection.findings import findings_in
 from edgetrain.detection.scoring import average_precision
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.federated.weights import views
+from edgetrain.federated.weights import decode_as_views
 from edgetrain.judging.evaluations import describe_evaluation, describe_findings, join_evaluations
 from edgetrain.judging.verdicts import read_published_result
 from edgetrain.runtime.frozen import measure
@@ -36,13 +35,13 @@ from edgetrain.sdk.data.sources import EXPECTED, folder_of
 from edgetrain.stores.base import parse_record
 from edgetrain.stores.folder import FolderStore
 from edgetrain.stores.trainer_files import delivery_from
+from edgetrain.support.array_types import Array
 from edgetrain.support.delivery import NO_FILES, Delivery
 from edgetrain.support.options import flag
 from edgetrain.tasks.files.trainer_file import code_of
 from edgetrain.tasks.silence import quiet
 from edgetrain.text.paths import from_home
 
-Array = npt.NDArray[Any]
 #: A model's metrics, its results by class, the number of examples, and what was left out.
 Results = tuple[dict[str, float], Quality | Assessment, int, list[str]]
 #: The client to whom all files belong.
@@ -90,7 +89,9 @@ def evaluate_folder(
         _check_trainer_file(spec, trainer_file)
         with quiet():  # LiteRT prints a greeting
             program = load_program(read(spec.program_file), spec, delivery or _deliver_from(folder, spec))
-        metrics, quality, examples, notes = _measure_program(program, views(read(keys.WEIGHTS_FILE)), data, manifest)
+        metrics, quality, examples, notes = _measure_program(
+            program, decode_as_views(read(keys.WEIGHTS_FILE)), data, manifest
+        )
     quality = quality.model_copy(update={"tested_by": "files"})
     version, published = (None, None) if manifest is None else (manifest.version, read_published_result(manifest))
     return describe_evaluation(

@@ -10,12 +10,12 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.detection.output_formats import select_detections
 from edgetrain.errors import ProgramInvalid
-from edgetrain.prediction.answers import probabilities, with_both_classes
+from edgetrain.prediction.answers import complete_probabilities, logits_to_probabilities
 from edgetrain.prediction.onnx_detector import OnnxDetector
 from edgetrain.prediction.predictor import load_onnx
 from edgetrain.runtime.trainers.answers import pieces_of
-from edgetrain.runtime.trainers.arrays import Array
 from edgetrain.runtime.trainers.boxes import read_predictions
+from edgetrain.support.array_types import Array
 
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4
@@ -40,8 +40,8 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     own = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
     exported = raw
     if spec.kind != "regression":
-        exported = (with_both_classes if described.are_probabilities else probabilities)(spec.kind, raw)
-        own = probabilities(spec.kind, own)
+        exported = (complete_probabilities if described.are_probabilities else logits_to_probabilities)(spec.kind, raw)
+        own = logits_to_probabilities(spec.kind, own)
     found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, own))
     differences = np.abs(found - wanted)
     if not differences.max() > SHARE * np.abs(wanted).max() + LEAST:

@@ -15,11 +15,12 @@ from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
 from edgetrain.contracts.predictions import FROM_ARRAYS, ImageFit, ImageInput, OnnxSpec
 from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ProgramInvalid
-from edgetrain.prediction.interfaces import interface_of
-from edgetrain.prediction.made_up_inputs import first_answer, self_test_with
+from edgetrain.prediction.interfaces import describe_interface
+from edgetrain.prediction.made_up_inputs import encode_self_test, find_finite_answer
 from edgetrain.prediction.onnx_detector import OnnxDetector
 from edgetrain.prediction.onnx_model import OnnxModel
-from edgetrain.runtime.frozen_model import LOGITS, Array
+from edgetrain.runtime.frozen_model import LOGITS
+from edgetrain.support.array_types import Array
 from edgetrain.text.names import listed
 
 PROBABILITIES, VALUES = "probabilities", "values"
@@ -58,7 +59,7 @@ def served_files(
     else:
         model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape, image=image)
         output = _output_of(model, spec)
-    if (found := first_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
+    if (found := find_finite_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
     answer = model.run(np.resize(found[0], model.shape), output)
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
@@ -74,7 +75,7 @@ def served_files(
         spec = _with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec
     fit = ImageFit(resize=image.resize, interpolation=image.interpolation) if image and spec.reads_own_data else None
     described = OnnxSpec(
-        interface=interface_of(spec).model_copy(update={"fit": fit}),
+        interface=describe_interface(spec).model_copy(update={"fit": fit}),
         image=image,
         min_score=min_score,
         output=output,
@@ -84,7 +85,7 @@ def served_files(
     )
     return {
         keys.ONNX_FILE: body,
-        keys.SELF_TEST_FILE: self_test_with(found, output, math.prod(model.shape)),
+        keys.SELF_TEST_FILE: encode_self_test(found, output, math.prod(model.shape)),
         keys.ONNX_SPEC_FILE: described.model_dump_json(indent=2).encode(),
     }
 

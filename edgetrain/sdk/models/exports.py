@@ -20,8 +20,8 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec, without_onnx
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.prediction.versions import with_onnx
-from edgetrain.runtime.trainers.arrays import Array, Float32, as_given
+from edgetrain.prediction.versions import add_attached_onnx
+from edgetrain.runtime.trainers.arrays import as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.definitions import EXPORT, has_export, model_change
@@ -29,6 +29,7 @@ from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.sdk.models.registry import checked_files
 from edgetrain.stores.base import parse_record
 from edgetrain.stores.trainer_files import delivery_from
+from edgetrain.support.array_types import Array, Float32
 from edgetrain.support.delivery import Delivery
 from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.base import Task
@@ -240,7 +241,7 @@ def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter 
     task = cache(lambda: _own_task(session, typed, trainer, files[keys.TRAINER_FILE]))
 
     def attached() -> dict[str, bytes]:
-        return checked_files(session.federation, with_onnx(manifest, session.federation.models.get), ONNX_FILES)
+        return checked_files(session.federation, add_attached_onnx(manifest, session.federation.models.get), ONNX_FILES)
 
     delivery = delivery_from(session.federation.models, spec.task)
     return Exporter(spec, trainer, task, session.reporter.note, delivery, attached, manifest.trainer_min_score)

@@ -11,17 +11,22 @@ import numpy as np
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.datasets.tabular.frames import array_of, is_frame, is_named, table_of
 from edgetrain.errors import UsageError
-from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.images import TrustedImage
 from edgetrain.prediction.predictor import Inputs
 from edgetrain.prediction.reading import (
     ARRAY_ENDINGS,
     JSON_ENDINGS,
-    examples_in,
-    file_of,
-    instances_of,
-    is_picture_file,
+    ensure_batch_axis,
+    is_image_file,
+    parse_instances,
+    read_input_file,
 )
-from edgetrain.prediction.refusals import expected, in_memory, not_taken, taken_in_words
+from edgetrain.prediction.refusals import (
+    describe_expected_instance,
+    make_wrong_input_error,
+    name_instances,
+    name_python_option,
+)
 from edgetrain.sdk.data.options import READING, DataOptions
 from edgetrain.sdk.data.sources import reading_of
 from edgetrain.tables.examples import Form
@@ -70,27 +75,27 @@ def inputs_of(interface: ModelInterface, form: Form | None, data: Any) -> Parts:
     items = [*data] if isinstance(data, list | tuple) else [data]
     if items and all(isinstance(item, str | PathLike) for item in items):
         return _of_paths(interface, form, [from_home(Path(item)) for item in items], Reading())
-    return Parts([Part(_in_memory(interface, data, items))], words=in_memory)
+    return Parts([Part(_in_memory(interface, data, items))], words=name_python_option)
 
 
 def _in_memory(interface: ModelInterface, data: Any, items: Sequence[Any]) -> Inputs:
     if items and all(isinstance(item, bytes) for item in items):
-        return [*map(Photograph, items)]
+        return [*map(TrustedImage, items)]
     is_row = isinstance(data, Mapping) and not any(
         np.iterable(value) and not isinstance(value, str) for value in data.values()
     )
     if is_row or (not is_named(data) and (not items or isinstance(items[0], Mapping))):
-        return instances_of(interface, items, where="the rows")
+        return parse_instances(interface, items, where="the rows")
     if is_named(data):
         if interface.takes != "rows":
-            raise not_taken(interface, "a DataFrame" if is_frame(data) else "a dict")
+            raise make_wrong_input_error(interface, "a DataFrame" if is_frame(data) else "a dict")
         return table_of(f"the {type(data).__name__}", data, interface.missing)
     array = array_of("the input", data)
     if array.dtype.kind not in "fiub":
         raise UsageError(
-            f"the rows are {type(data).__name__}: expected {expected(interface)}, several of them, or their file"
+            f"the rows are {type(data).__name__}: expected {describe_expected_instance(interface)}, several of them, or their file"
         )
-    return examples_in(interface, array)
+    return ensure_batch_axis(interface, array)
 
 
 def _of_paths(interface: ModelInterface, form: Form | None, paths: Sequence[Path], reading: Reading) -> Parts:
@@ -102,10 +107,10 @@ def _of_paths(interface: ModelInterface, form: Form | None, paths: Sequence[Path
         found, others = _chosen(interface, path) if path.is_dir() else ([path], [])
         files += found
         notes += [f"Skipped files: {len(others):,} ({listed(others)})"] * bool(others)
-    read = [file_of(interface, form, file, reading) for file in files]
+    read = [read_input_file(interface, form, file, reading) for file in files]
     if reading != Reading() and not all(isinstance(inputs, Table) for inputs in read):
         raise UsageError(f"{listed([*map(option, READING)])} are for the files of tables: leave them out")
-    if all(map(is_picture_file, files)):
+    if all(map(is_image_file, files)):
         return Parts([Part(files, [*map(str, files)])], notes)
     has_names = len(files) > 1
     return Parts(
@@ -122,14 +127,14 @@ def _chosen(interface: ModelInterface, folder: Path) -> tuple[list[Path], list[s
 
     kinds = {
         "rows": [ending_in(*{*ENDINGS} - {TEXT}), ending_in(*JSON_ENDINGS), ending_in(*ARRAY_ENDINGS), ending_in(TEXT)],
-        "pictures": [[*filter(is_picture_file, files)], ending_in(*ARRAY_ENDINGS)],
+        "pictures": [[*filter(is_image_file, files)], ending_in(*ARRAY_ENDINGS)],
         "arrays": [ending_in(*ARRAY_ENDINGS), ending_in(*JSON_ENDINGS)],
     }[interface.takes]
-    kinds += [] if interface.ink is None else [[*filter(is_picture_file, files)]]
+    kinds += [] if interface.ink is None else [[*filter(is_image_file, files)]]
     found = next(filter(None, kinds), None)
     if found is None:
         raise UsageError(
-            f"{folder} has no files with {taken_in_words(interface)}: task {interface.task} takes {expected(interface)}"
+            f"{folder} has no files with {name_instances(interface)}: task {interface.task} takes {describe_expected_instance(interface)}"
         )
     taken = {*found}
     return found, [file.relative_to(folder).as_posix() for file in files if file not in taken]

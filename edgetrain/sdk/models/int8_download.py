@@ -9,12 +9,12 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import UsageError
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.prediction.versions import is_detector
 from edgetrain.runtime.frozen import measure
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import DownloadDocument, Int8Document
-from edgetrain.sdk.models.int8_pictures import Pictures, imported_pictures, own_pictures
+from edgetrain.sdk.models.int8_pictures import Pictures, imported_images, own_images
 from edgetrain.sdk.models.registry import checked_files, entries_of, write_folder
 from edgetrain.sdk.runs.personal_models import files_of_client
 from edgetrain.tasks.int8.conversion import convertible, to_int8
@@ -50,7 +50,7 @@ def download_int8(
     spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
     with quiet():  # LiteRT prints a greeting
         network = convertible(files[keys.MODEL_FILE])
-    chosen = imported_pictures(federation.data, manifest, spec) if pictures is None else own_pictures(pictures, spec)
+    chosen = imported_images(federation.data, manifest, spec) if pictures is None else own_images(pictures, spec)
     for sentence in chosen.notes:
         note(sentence)
     folder.mkdir(parents=True, exist_ok=True)
@@ -58,7 +58,7 @@ def download_int8(
     with quiet():
         model = to_int8(network, chosen.calibration)
         converted = files | {keys.MODEL_FILE: model}
-        if (self_test := self_test_of(model, spec, SELF_TEST_SHARE)) is not None:
+        if (self_test := make_self_test(model, spec, SELF_TEST_SHARE)) is not None:
             converted[keys.SELF_TEST_FILE] = self_test
         result = Int8Document(
             calibration_pictures=len(chosen.calibration),
@@ -87,8 +87,8 @@ def _check_detector(manifest: Manifest) -> None:
         )
 
 
-def _measured(files: Mapping[str, bytes], spec: TaskSpec, pictures: Pictures) -> dict[str, float]:
-    if pictures.test is None:
+def _measured(files: Mapping[str, bytes], spec: TaskSpec, images: Pictures) -> dict[str, float]:
+    if images.test is None:
         return {}
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
-        return measure(write_folder(Path(folder), files.items()), spec, *pictures.test).metrics
+        return measure(write_folder(Path(folder), files.items()), spec, *images.test).metrics

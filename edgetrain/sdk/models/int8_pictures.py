@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -20,8 +20,8 @@ from edgetrain.federated.headers import read_header
 from edgetrain.federated.privacy.origins import PRIVACY
 from edgetrain.stores.base import ObjectStore, find_record, open_verified, read_verified
 from edgetrain.stores.current_task import find_index
+from edgetrain.support.array_types import Array
 
-Array = npt.NDArray[Any]
 #: The most images for calibration.
 CALIBRATION: Final = 100
 REMEDY: Final = "name a folder of typical images with --pictures DIR, in Python with pictures=DIR"
@@ -36,7 +36,7 @@ class Pictures:
     notes: tuple[str, ...] = ()
 
 
-def imported_pictures(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Pictures:
+def imported_images(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Pictures:
     """Return training images of all clients, and the test set: of the version's data, or else of the task's current ones.
 
     Raises:
@@ -57,11 +57,11 @@ def imported_pictures(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> 
     if index is None:
         raise DataNotFound(f"the cloud has no images of {name}, and int8 is calibrated on some: {REMEDY}")
     test = weights.decode(read_verified(data, index.test.key, index.test.sha256))
-    calibration = [resize(picture, *spec.x.shape[:2]) for picture in _of_clients(data, index.clients)]
+    calibration = [resize(image, *spec.x.shape[:2]) for image in _of_clients(data, index.clients)]
     return Pictures(calibration, (test["x"], test["y"]) if (test["y"][..., 0] >= 0).any() else None)
 
 
-def own_pictures(path: Path, spec: TaskSpec) -> Pictures:
+def own_images(path: Path, spec: TaskSpec) -> Pictures:
     """Return the images of a folder. If they have boxes, the test set is the folder's own, or else those not used for calibration.
 
     Raises:
@@ -83,7 +83,7 @@ def _with_boxes(folder: Folder, spec: TaskSpec) -> Pictures:
     test, count = parts.get("test") or parts.get("validation") or training, len(training.y)
     rows = _spread(count, min(CALIBRATION, (count + 1) // 2) if test is training else CALIBRATION)
     others = np.setdiff1d(np.arange(len(test.y)), rows if test is training else [])
-    others = others[_spread(len(others), max(1, limits.MEASURED_PICTURES_BYTES // spec.x.size))]
+    others = others[_spread(len(others), max(1, limits.MEASURED_IMAGES_BYTES // spec.x.size))]
     has_objects = (test.y[others][..., 0] >= 0).any()
     return Pictures([*training.x[rows]], (test.x[others], test.y[others]) if has_objects else None, (*source.notes,))
 
@@ -99,9 +99,9 @@ def _of_clients(data: ObjectStore, clients: Sequence[ClientData]) -> Iterator[Ar
         source = open_verified(data, client.key, client.sha256)
         x = next(tensor for tensor in read_header(source).tensors if tensor.name == "x")
         for row in own.tolist():
-            picture = np.empty(x.shape[1:], weights.DTYPES[x.dtype])
-            source.read_into(x.begin + row * picture.nbytes, picture.data.cast("B"))
-            yield picture.astype(np.uint8, copy=False)
+            image = np.empty(x.shape[1:], weights.DTYPES[x.dtype])
+            source.read_into(x.begin + row * image.nbytes, image.data.cast("B"))
+            yield image.astype(np.uint8, copy=False)
 
 
 def _read(file: Path) -> Array:

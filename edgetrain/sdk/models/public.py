@@ -71,7 +71,7 @@ class Models:
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
-        from edgetrain.prediction.versions import with_onnx
+        from edgetrain.prediction.versions import add_attached_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.registry import download_model
 
@@ -97,16 +97,16 @@ class Models:
             return download_int8(self._session.federation, manifest, place, pictures=own, client=client, note=note)
         if client is None:
             download_model(self._session.federation, manifest, place)
-            files = with_onnx(manifest, self._session.federation.models.get).files
+            files = add_attached_onnx(manifest, self._session.federation.models.get).files
         else:
             from edgetrain.sdk.runs.personal_models import download_own_model
 
             files = download_own_model(self._session.federation, manifest, client, place)
         if (exporter := self._exporter(task, manifest)) is not None:
-            from edgetrain.federated.weights import views
+            from edgetrain.federated.weights import decode_as_views
 
             exporter = exporter if client is None else replace(exporter, attached=dict)
-            exporter.save(views((place / keys.WEIGHTS_FILE).read_bytes()), place, needs_onnx=format == "onnx")
+            exporter.save(decode_as_views((place / keys.WEIGHTS_FILE).read_bytes()), place, needs_onnx=format == "onnx")
         elif format == "onnx" or (
             format == "keras" and (client is not None or not (place / "model.keras").is_file())
         ):  # a training job publishes it
@@ -115,7 +115,7 @@ class Models:
 
     def predict(self, task: str | Path, rows: "RowsLike", *, version: int | None = None) -> "Predictions":
         """Apply a version to raw rows, arrays or images, on this machine, as `edgetrain.predict` does."""
-        from edgetrain.prediction.versions import needed_files, unusable
+        from edgetrain.prediction.versions import explain_unusable, list_needed_files
         from edgetrain.sdk.models.predictions import predict_with
         from edgetrain.sdk.models.registry import checked_files, read_served_pointer
 
@@ -124,14 +124,14 @@ class Models:
         other = "" if live is None or live.version == manifest.version else f"; the live one is version {live.version}"
         self._session.reporter.note(f"Using {manifest.task} version {manifest.version}{other}.")
         if (exporter := self._exporter(task, manifest)) is not None:
-            from edgetrain.federated.weights import views
+            from edgetrain.federated.weights import decode_as_views
 
             stored = partial(checked_files, self._session.federation, manifest, [keys.WEIGHTS_FILE])
-            own = exporter.runnable(lambda: views(stored()[keys.WEIGHTS_FILE]))
+            own = exporter.runnable(lambda: decode_as_views(stored()[keys.WEIGHTS_FILE]))
             return replace(predict_with(own, rows), version=manifest.version)
-        if (why := unusable(manifest)) is not None:
+        if (why := explain_unusable(manifest)) is not None:
             raise UsageError(why)
-        files = checked_files(self._session.federation, manifest, needed_files(manifest))
+        files = checked_files(self._session.federation, manifest, list_needed_files(manifest))
         return replace(predict_with(files, rows), version=manifest.version)
 
     def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":
@@ -205,7 +205,7 @@ class Models:
         from edgetrain.detection.baselines import worse_than_constant
         from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.judging.comparison import warn_about
-        from edgetrain.prediction.interfaces import served_interface
+        from edgetrain.prediction.interfaces import read_served_interface
         from edgetrain.prediction.sample_requests import format_curl
         from edgetrain.prediction.versions import check_usable
         from edgetrain.sdk.models import promoting as serving
@@ -234,7 +234,9 @@ class Models:
         comparison = self._compare(manifest, live, confirm)
         done = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
         audience, warning = describe_api_audience(manifest), warn_about(manifest, comparison)
-        interface = served_interface(served_description(models, manifest.task, done.version), done.version, models.get)
+        interface = read_served_interface(
+            served_description(models, manifest.task, done.version), done.version, models.get
+        )
         for remark in filter(None, (audience, warning)):
             session.reporter.note(remark)
         return PromoteDocument(

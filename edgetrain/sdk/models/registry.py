@@ -9,7 +9,7 @@ from edgetrain.contracts import DataIndex, FileEntry, Manifest, ServedPointer
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 from edgetrain.federated.privacy.conditions import list_version_conditions
-from edgetrain.prediction.versions import with_onnx
+from edgetrain.prediction.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
 from edgetrain.stores.base import ObjectStore, find_record, read_record, sha256_of
@@ -61,7 +61,7 @@ def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
     pointer = read_served_pointer(federation.models, manifest.task)
     is_live = pointer is not None and pointer.version == manifest.version
-    whole = with_onnx(manifest, federation.models.get)
+    whole = add_attached_onnx(manifest, federation.models.get)
     return ModelVersion.of(whole, list_version_conditions(manifest, index)).model_copy(update={"is_live": is_live})
 
 
@@ -104,7 +104,7 @@ def checked_files(federation: Federation, manifest: Manifest, names: Collection[
 
 def verify_model(federation: Federation, manifest: Manifest) -> tuple[VerifiedFile, ...]:
     """Compare every stored file of a version with its manifest, or with the record that has attached it."""
-    return tuple(_verified(federation, entry) for entry in with_onnx(manifest, federation.models.get).files)
+    return tuple(_verified(federation, entry) for entry in add_attached_onnx(manifest, federation.models.get).files)
 
 
 def _verified(federation: Federation, entry: FileEntry) -> VerifiedFile:

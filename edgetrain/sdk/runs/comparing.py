@@ -15,7 +15,7 @@ from edgetrain import keys
 from edgetrain.contracts.trainers import without_central
 from edgetrain.errors import ModelDiverged, TrainingFailed, UsageError
 from edgetrain.federated import weights
-from edgetrain.federated.auxiliary_tensors import without_auxiliary
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.reading import read_facts
@@ -23,8 +23,8 @@ from edgetrain.reporting import prices
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.runtime.central import Examples, Plan, Point, large_batch, marks_of, plain, train_centrally
 from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import examples_trained
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CostItem, CurvePoint, WayDocument
 from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
@@ -219,7 +219,7 @@ def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
     names = [tensor.name for tensor in spec.y]
     return _Pooled(
         program=TrainingProgram(program, spec),
-        initial=without_auxiliary(weights.decode(initial)),
+        initial=drop_auxiliary_tensors(weights.decode(initial)),
         train=_examples(bodies, names),
         test=_examples([read_verified(federation.data, facts.data.test.key, facts.data.test.sha256)], names),
         size=sum(len(body) for body in bodies),

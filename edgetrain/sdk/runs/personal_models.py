@@ -7,8 +7,8 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, CountedUpdate, FileEntry, Manifest, TaskSpec
 from edgetrain.errors import ClientStateMissing, UsageError
 from edgetrain.federated.strategies.client import Tensors
-from edgetrain.federated.strategies.client_sides import client_side_of
-from edgetrain.federated.templates import refrozen
+from edgetrain.federated.strategies.client_sides import create_client_side
+from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import decode, encode
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
@@ -36,7 +36,7 @@ class PersonalModels:
             UsageError: the run is not personalised, or has no such client.
             ClientStateMissing: the client was erased, or the run has continued since.
         """
-        client_side = client_side_of(self.settings, self.code) if self.settings.is_personal else None
+        client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
         if client_side is None:
             raise UsageError(
                 f"run {self.run_id} has no models of single clients: expected a run with ditto or local layers"
@@ -69,7 +69,7 @@ def own_models(federation: Federation, run_id: str, round_number: int) -> Person
 def own_files(spec: TaskSpec, weights: Tensors, frozen: bytes | None) -> dict[str, bytes]:
     """Return the files of a model in which a client's own differs from the global one."""
     return {keys.WEIGHTS_FILE: encode(weights)} | (
-        {} if frozen is None else {keys.MODEL_FILE: refrozen(frozen, spec, weights)}
+        {} if frozen is None else {keys.MODEL_FILE: replace_weights(frozen, spec, weights)}
     )
 
 

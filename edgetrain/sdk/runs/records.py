@@ -18,7 +18,7 @@ from edgetrain.contracts import (
 from edgetrain.errors import EdgetrainError, RunFailed, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
-from edgetrain.federated.schedules import client_rate, server_rate
+from edgetrain.federated.schedules import get_client_rate, get_server_rate
 from edgetrain.history.reading import read_evaluation, read_quality
 from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
 from edgetrain.judging.verdicts import add_history, verdict_on
@@ -193,8 +193,8 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
         next_global_key=closed.next.key,
         next_global_sha256=closed.next.sha256,
         number_format=cohort.number_format,
-        client_learning_rate=client_rate(run, cohort),
-        server_learning_rate=server_rate(run, cohort),
+        client_learning_rate=get_client_rate(run, cohort),
+        server_learning_rate=get_server_rate(run, cohort),
         state=closed.state,
         updates=tuple(UpdateDocument(**entry.model_dump()) for entry in closed.updates),
         refused=tuple(

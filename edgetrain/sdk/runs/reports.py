@@ -7,9 +7,9 @@ from edgetrain import keys
 from edgetrain.errors import UsageError
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.reading import read_current_facts
-from edgetrain.reporting.comparison import MOST_RUNS, comparison
+from edgetrain.reporting.comparison import MAX_RUNS, comparison
 from edgetrain.reporting.page import report
-from edgetrain.reporting.picture_files import pictures_of
+from edgetrain.reporting.picture_files import images_of
 from edgetrain.reporting.trainings.facts import read_training_facts
 from edgetrain.reporting.trainings.page import training_report
 from edgetrain.sdk.cloud.federation import Federation
@@ -35,10 +35,10 @@ def write_page(federation: Federation, run_ids: Sequence[str]) -> str:
     """
     if len(set(run_ids)) < len(run_ids):
         raise UsageError(f"{', '.join(run_ids)}: expected each run only once")
-    if len(run_ids) > MOST_RUNS:
-        raise UsageError(f"{len(run_ids)} runs are too many for one report: expected at most {MOST_RUNS}")
+    if len(run_ids) > MAX_RUNS:
+        raise UsageError(f"{len(run_ids)} runs are too many for one report: expected at most {MAX_RUNS}")
     facts = [run_facts(federation, run_id) for run_id in run_ids]
-    return report(facts[0], pictures_of(federation.data, facts[0])) if len(facts) == 1 else comparison(facts)
+    return report(facts[0], images_of(federation.data, facts[0])) if len(facts) == 1 else comparison(facts)
 
 
 def is_training(federation: Federation, name: str) -> bool:

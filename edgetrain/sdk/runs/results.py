@@ -116,12 +116,12 @@ class Result:
         Raises:
             UsageError: The run is not personalised, or has no such client.
         """
-        from edgetrain.federated.templates import refrozen
+        from edgetrain.federated.templates import replace_weights
 
         own = copy(self)
         vars(own).pop("weights", None)
         own._trained = self._own_models().weights(str(client), self._spec, self._shared)
-        own._frozen = None if self._frozen is None else refrozen(self._frozen, self._spec, own._trained)
+        own._frozen = None if self._frozen is None else replace_weights(self._frozen, self._spec, own._trained)
         own._exporter, own._runnable = self._exporter and replace(self._exporter, attached=dict), {}
         return own
 

@@ -11,7 +11,7 @@ from edgetrain.contracts import CUSTOM_STRATEGY, STRATEGY_DEFAULTS, TaskSpec
 from edgetrain.errors import StrategyInvalid, UsageError
 from edgetrain.federated.strategies.base import RATE
 from edgetrain.federated.strategies.client_sides import describe_client_side
-from edgetrain.federated.strategies.custom import own_strategy, settings_of
+from edgetrain.federated.strategies.custom import load_custom_strategy, read_strategy_settings
 from edgetrain.federated.strategies.trial import try_strategy
 from edgetrain.sdk.tasks.programs import current_program
 from edgetrain.stores.base import ObjectStore, read_record
@@ -65,9 +65,9 @@ def _first_tensor(models: ObjectStore, task: str | None) -> str:
 
 def _described(file: Path, code: bytes, typed: dict[str, Any], tensor: str) -> dict[str, Any]:
     rate = {RATE: typed[RATE]} if RATE in typed else {}
-    strategy = own_strategy(code, {**(typed.get("settings") or {}), **rate}, str(file))
+    strategy = load_custom_strategy(code, {**(typed.get("settings") or {}), **rate}, str(file))
     try_strategy(strategy, describe_client_side(CUSTOM_STRATEGY, strategy, None), tensor)
-    settings = settings_of(strategy)
+    settings = read_strategy_settings(strategy)
     if typed.get("schedule") and RATE not in settings:
         raise StrategyInvalid(f"{file} has no setting {RATE}, which strategy.schedule requires")
     if typed.get(RATE, 1) != 1 and RATE not in settings:

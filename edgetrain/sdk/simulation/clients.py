@@ -22,16 +22,16 @@ from edgetrain.contracts import (
     TrainClientRequest,
 )
 from edgetrain.errors import ProgramInvalid, TaskInvalid
-from edgetrain.rounds.evaluate_model import Measure, tally_of_client
-from edgetrain.rounds.run_loop import Train
+from edgetrain.rounds.evaluate_model import MeasureClients, compute_client_tally
+from edgetrain.rounds.run_loop import CohortTrainer
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.rounds.train_client import Programs, train_client
+from edgetrain.rounds.train_client import ProgramCache, train_client
 from edgetrain.runtime.metrics.tallies import Tally
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.saved_features import SavedFeatures
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
@@ -45,7 +45,7 @@ from edgetrain.tasks.silence import quiet
 #: Clients have no deadline here.
 PATIENCE_SECONDS: Final = 1e9
 #: The run's document has all refusals.
-MOST_NOTES: Final = 5
+MAX_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
 
@@ -57,7 +57,7 @@ def _load_with_saved_features(body: bytes, spec: TaskSpec, delivery: Delivery) -
 
 
 #: The training program of this process.
-PROGRAMS: Final = Programs(_load_with_saved_features)
+PROGRAMS: Final = ProgramCache(_load_with_saved_features)
 
 
 def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bool = False) -> RoundStores:
@@ -77,7 +77,7 @@ class SharedStores:
     def __init__(self, stores: RoundStores) -> None:
         self._stores = stores
 
-    def stores_of(self, run_id: str, client: str) -> RoundStores:
+    def open_stores(self, run_id: str, client: str) -> RoundStores:
         """See `ClientSessions`."""
         return self._stores
 
@@ -106,7 +106,7 @@ def program_loaded(stores: RoundStores, task: Task, program_id: str) -> Iterator
 @contextmanager
 def training(
     folder: Path, stores: RoundStores, processes: int | None = None, trainer_notes: Callable[[str], None] | None = None
-) -> Iterator[tuple[Train, Measure]]:
+) -> Iterator[tuple[CohortTrainer, MeasureClients]]:
     """Yield the functions that train a cohort and measure a model in other processes, and end these afterwards.
 
     `stores` are those below `folder`. `trainer_notes` is given if the task has its own trainer. It receives the different reasons
@@ -120,7 +120,7 @@ def training(
     with libraries_limited_to(cores), closing(pool):
 
         def tell(message: str, start: str) -> None:
-            if trainer_notes is not None and message not in told and len(told) < MOST_NOTES:
+            if trainer_notes is not None and message not in told and len(told) < MAX_NOTES:
                 told.add(message)
                 trainer_notes(f"{start}: {message}")
 
@@ -163,7 +163,7 @@ def _measure(
     folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
     stores = folder_stores(folder, MemoryStateTable(), is_private=is_private)
-    return tally_of_client(stores, PROGRAMS, run, number, model, test)
+    return compute_client_tally(stores, PROGRAMS, run, number, model, test)
 
 
 def _train(

@@ -20,7 +20,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.history.reading import read_facts
 from edgetrain.history.rounds import FinishedRound, RunHistory
 from edgetrain.reporting.page import report
-from edgetrain.reporting.picture_files import pictures_of
+from edgetrain.reporting.picture_files import images_of
 from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
@@ -195,7 +195,7 @@ def simulate(
             for name in (keys.MODEL_FILE, keys.DETECTOR_FILE)
         )
         spec, facts = read_spec(stores, chosen.name, imported.program_id), read_facts(stores, run_id)
-        page = report(facts, pictures_of(stores.data, facts))
+        page = report(facts, images_of(stores.data, facts))
         document = read_run(federation, run_id).model_copy(update={"notes": imported.notes})
         own = own_models(federation, run_id, len(document.rounds))
         if kept is None and own.settings.is_personal:

@@ -8,7 +8,7 @@ from typing import Final
 
 from edgetrain.checks.peers import group_of
 from edgetrain.contracts import (
-    FEWEST_MASKED,
+    MIN_MASKED,
     Masks,
     PeerMasks,
     SiteColumns,
@@ -21,10 +21,11 @@ from edgetrain.contracts import (
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import SiteInvalid, SitesFailed
 from edgetrain.federated.masking.asking import MaskKeeper
-from edgetrain.federated.sums.tallies import Int64, sum_of
+from edgetrain.federated.sums.tallies import sum_tallies
 from edgetrain.stores.executions import fresh_run_id
 from edgetrain.stores.fleet.site_work import hand_out, outcomes_of, tallies_in
 from edgetrain.stores.fleet.sites import SiteStore, Wake
+from edgetrain.support.array_types import Int64
 
 FROM_BOUNDS: Final = (
     "Sites with a privacy budget describe nothing. Write the task from public values, which the owners can tell you: "
@@ -70,7 +71,7 @@ class Questions:
         self._store, self._wake, self._task, self._sites = store, wake, task, tuple(sites)
         self._seconds, self._pause = seconds, pause
         self._peers = group_of(sorted(store.named(sites), key=lambda row: row.name), SiteInvalid)
-        self._keeper = keeper if len(sites) >= FEWEST_MASKED and self._peers is None else None
+        self._keeper = keeper if len(sites) >= MIN_MASKED and self._peers is None else None
 
     @property
     def masking(self) -> str:
@@ -113,7 +114,7 @@ class Questions:
                 version=keeper.version,
             )
         terms, outcomes = self._answers("tally", question, masks)
-        summed = sum_of(tallies_in(outcomes), question.size, terms, self._keeper)
+        summed = sum_tallies(tallies_in(outcomes), question.size, terms, self._keeper)
         self._require(summed.clients)
         if summed.total is None:
             raise SitesFailed(f"the answers have no sum: {summed.why}")

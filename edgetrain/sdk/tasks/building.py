@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.deployment.places import project_dir
-from edgetrain.detection.model_choice import PRETRAINED, WITHOUT_PICTURES
+from edgetrain.detection.model_choice import PRETRAINED, WITHOUT_IMAGES
 from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.options import DataOptions
@@ -50,7 +50,7 @@ def build_task(
             )
         if classes is not None and task.labels == own.labels:  # they are named for the first time
             if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:
-                note(WITHOUT_PICTURES)
+                note(WITHOUT_IMAGES)
             task = own.with_objects(OBJECTS)
         task = _described(own, task, classes_of(DataOptions(classes=classes)), max_objects)
     built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)

@@ -6,10 +6,11 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, TensorSpec
 from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.arrays import Float32, as_float32
+from edgetrain.runtime.trainers.arrays import as_float32
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.tasks.changes import task_in_use
 from edgetrain.stores.current_task import file_of, find_index, read_program
+from edgetrain.support.array_types import Float32
 from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import build_model

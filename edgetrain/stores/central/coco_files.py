@@ -18,7 +18,7 @@ def write_part(
 ) -> tuple[FileEntry, FileEntry]:
     """Store a part's COCO file (`train` or `test`) and its channel's manifest, once, and return their entries for the index.
 
-    `document` names the images relative to `keys.pictures_prefix`; `bucket` is the name of the bucket `data`.
+    `document` names the images relative to `keys.images_prefix`; `bucket` is the name of the bucket `data`.
     """
     annotations = _put(data, keys.annotations(task, dataset_id, part), document)
     names = (image["file_name"] for image in document["images"])
@@ -47,10 +47,10 @@ def write_manifest(
     data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, names: Iterable[str]
 ) -> FileEntry:
     """Store the manifest of a part's channel, once. It lists the COCO file and the named images."""
-    root = keys.pictures_prefix(task).removesuffix(PICTURES)
-    pictures = sorted({f"{PICTURES}{name}" for name in names})
+    root = keys.images_prefix(task).removesuffix(PICTURES)
+    images = sorted({f"{PICTURES}{name}" for name in names})
     annotations = keys.annotations(task, dataset_id, part).removeprefix(root)
-    listed = [{"prefix": f"s3://{bucket}/{root}"}, annotations, *pictures]
+    listed = [{"prefix": f"s3://{bucket}/{root}"}, annotations, *images]
     return _put(data, keys.channel_manifest(task, dataset_id, part), listed)
 
 

@@ -22,7 +22,7 @@ EXTENSIONS: Final = {"image/jpeg": "jpg", "image/png": "png"}
 READS: Final = 5
 
 
-class PictureBucket(ObjectStore, Protocol):
+class ImageBucket(ObjectStore, Protocol):
     """DataBucket with presigned URLs for its images."""
 
     def presigned(self, key: str, *, seconds: int) -> str:
@@ -41,7 +41,7 @@ class Page:
 class FeedbackStore:
     """All feedback of all tasks. Reads are strongly consistent; each method raises `TransientError` if a retry may succeed."""
 
-    def __init__(self, client: "DynamoDBClient", table: str, data: PictureBucket) -> None:
+    def __init__(self, client: "DynamoDBClient", table: str, data: ImageBucket) -> None:
         self._client, self._table, self._data = client, table, data
         self._rows = TableRows(client, table)
 
@@ -55,7 +55,7 @@ class FeedbackStore:
         """
         for extension in EXTENSIONS.values():
             try:
-                return self._data.get(keys.incoming_picture(picture_id, extension))
+                return self._data.get(keys.incoming_image(picture_id, extension))
             except ObjectNotFound:
                 continue
         raise ObjectNotFound(f"no image {picture_id} is stored")
@@ -69,7 +69,7 @@ class FeedbackStore:
         """
         return read_verified(self._data, feedback.picture_key, feedback.sha256)
 
-    def picture_address(self, feedback: Feedback, *, seconds: int) -> str:
+    def image_address(self, feedback: Feedback, *, seconds: int) -> str:
         """Return a URL from which anyone may read the image for `seconds`."""
         return self._data.presigned(feedback.picture_key, seconds=seconds)
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 RETRY_AFTER = 5
 
 
-class S3PictureStore:
+class S3ImageStore:
     """Writes images. It needs no permission to read them."""
 
     def __init__(self, client: "S3Client", bucket: str) -> None:

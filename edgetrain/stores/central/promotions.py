@@ -33,7 +33,7 @@ OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
 #: The errors of an endpoint that is starting, loading, or full of other requests.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
 #: A full endpoint has room only for moments, so it is asked often: at least this many times, and for this many seconds.
-FEWEST_TRIES: Final = 5
+MIN_TRIES: Final = 5
 PATIENCE_SECONDS: Final = 15
 PAUSE_SECONDS: Final = 0.25
 
@@ -84,7 +84,7 @@ class Promotions:
                 ) from error
             except ServiceBusy as error:
                 waited += time.monotonic() - began + PAUSE_SECONDS
-                if error.code not in STARTING or (tries >= FEWEST_TRIES and waited > PATIENCE_SECONDS):
+                if error.code not in STARTING or (tries >= MIN_TRIES and waited > PATIENCE_SECONDS):
                     raise TransientError(f"{what} could not be tested, because {error}") from error
                 self.sleep(PAUSE_SECONDS)
             else:

@@ -19,7 +19,7 @@ from edgetrain.federated.privacy.audience import describe_device_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
 from edgetrain.judging.comparison import compare_versions, warn_about
-from edgetrain.prediction.versions import add_attached_files, check_usable, is_detector, with_onnx
+from edgetrain.prediction.versions import add_attached_files, add_attached_onnx, check_usable, is_detector
 from edgetrain.stores.base import ObjectStore, find_record, read_verified
 from edgetrain.stores.fleet.devices import DeviceStore
 from edgetrain.stores.fleet.publisher import Publisher
@@ -52,7 +52,7 @@ class Rollouts:
             DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
         if not any(entry.name == keys.ONNX_FILE for entry in manifest.files):
-            manifest = with_onnx(manifest, self.models.get)
+            manifest = add_attached_onnx(manifest, self.models.get)
         check_usable(manifest, on_devices=True)
         if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
             raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")

@@ -16,7 +16,7 @@ import edgetrain
 from edgetrain import keys
 from edgetrain.contracts import INPUT_NAMES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
 from edgetrain.errors import DataFileInvalid
-from edgetrain.prediction.raw_inputs import mark_of_arrays, with_columns
+from edgetrain.prediction.raw_inputs import add_column_names, make_from_arrays_entry
 from edgetrain.support.delivery import NO_FILES, Delivery
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
@@ -51,7 +51,7 @@ SOURCES: Final = (
     "tasks/calls.py",
     "tasks/class_weights.py",
     "tasks/copies.py",
-    "tasks/compiled/*.py",
+    "tasks/compile_settings/*.py",
     "tasks/compiler/examples.py",
     "tasks/compiler/preparing.py",
     "tasks/compiler/specs.py",
@@ -122,7 +122,7 @@ class BuiltProgram:
 
     def for_data(self, index: DataIndex | None) -> "BuiltProgram":
         """Return the program with the names of the data's columns in its `task.json`, so that devices and predictions can read tables."""
-        return self._with(with_columns(self.spec, index))
+        return self._with(add_column_names(self.spec, index))
 
     def for_task(self, task: Task, index: DataIndex | None = None) -> "BuiltProgram":
         """Return the program with what sites need to read tables without `columns`: the labels' column, and the inputs' names.
@@ -130,7 +130,7 @@ class BuiltProgram:
         It also says whether examples that look like images were arrays.
         """
         known, names = (
-            self.spec.preprocessing | mark_of_arrays(self.spec, index),
+            self.spec.preprocessing | make_from_arrays_entry(self.spec, index),
             getattr(getattr(task, "shapes", None), "inputs", ()),
         )
         if TABLE_COLUMNS not in known:

@@ -8,13 +8,13 @@ from typing import Any, Final, cast
 
 import keras
 import numpy as np
-import numpy.typing as npt
 import tensorflow as tf
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.errors import EdgetrainError, ProgramInvalid, TaskInvalid
 from edgetrain.runtime.engines import engine_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.compiler.differentiating.added_losses import summing
 from edgetrain.tasks.compiler.differentiating.noise import CONSTANT
@@ -24,7 +24,6 @@ from edgetrain.tasks.compiler.lowering import title_of
 from edgetrain.tasks.compiler.reference import METHODS, Reference, Step
 from edgetrain.tasks.compiler.variables import program_weights
 
-Array = npt.NDArray[Any]
 Arrays = Mapping[str, Array]
 #: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0. In a step, FLOOR
 #: also grows with the whole step: a gradient whose terms cancel, such as that of a bias before a batch normalisation, is only rounding.

@@ -19,7 +19,7 @@ from edgetrain.tasks.keras_internals import Functional, get_keras_mask, run_grap
 
 FEATURES: Final = "features"
 #: Maximum size of an example's features relative to the example: a host stores those of all examples.
-MOST_TIMES: Final = 4
+MAX_TIMES: Final = 4
 #: Allowed relative difference between two outputs for the same example, if no layer is random.
 ROUNDING: Final = 1e-3
 SEED: Final = 17
@@ -49,7 +49,7 @@ def halves_of(model: Any) -> Halves | None:
     answer = cut.through(model, example)
     if not cut.features or not cut.has_frozen or any(get_keras_mask(feature) is not None for feature in cut.features):
         return None
-    if sum(prod(feature.shape[1:]) for feature in cut.features) > MOST_TIMES * prod(example.shape[1:]):
+    if sum(prod(feature.shape[1:]) for feature in cut.features) > MAX_TIMES * prod(example.shape[1:]):
         return None
     front = Model(example, _joined(cut.features))
     head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)

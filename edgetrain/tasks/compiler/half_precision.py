@@ -10,7 +10,7 @@ CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DE
 #: The first version of the operator DEQUANTIZE that reads float16.
 DEQUANTIZE_VERSION: Final = 3
 #: A smaller kernel is not worth an operator.
-LEAST_BYTES: Final = 4096
+MIN_BYTES: Final = 4096
 #: The largest finite float16.
 LARGEST: Final = float(np.finfo(np.float16).max)
 
@@ -19,7 +19,7 @@ def halved(file: bytes) -> bytes:
     """Return a file that computes the same, in which such kernels take half of the bytes; `file` itself if it has none."""
     packed = schema.Model.GetRootAs(file, 0)
     blocks = (packed.Buffers(place) for place in range(packed.BuffersLength()))
-    if not any(block.DataLength() >= LEAST_BYTES and _fits(block.DataAsNumpy()) for block in blocks):
+    if not any(block.DataLength() >= MIN_BYTES and _fits(block.DataAsNumpy()) for block in blocks):
         return file  # unpacking a large file takes a second
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     dequantize, buffers = len(model.operatorCodes), set[int]()
@@ -54,10 +54,10 @@ def _kernels(model: Any, graph: Any) -> list[int]:
 
 def _fits(data: Any) -> bool:
     """Return whether a buffer has a large constant whose numbers are all float16. Zeros are weights that have not been trained yet."""
-    if data is None or len(data) < LEAST_BYTES or len(data) % 4:
+    if data is None or len(data) < MIN_BYTES or len(data) % 4:
         return False
     values = np.frombuffer(data, "<f4")
-    parts = np.split(values, [LEAST_BYTES // values.itemsize])  # the first usually decides
+    parts = np.split(values, [MIN_BYTES // values.itemsize])  # the first usually decides
     return bool(0 < np.abs(values).max() <= LARGEST) and all((one.astype(np.float16) == one).all() for one in parts)
 
 

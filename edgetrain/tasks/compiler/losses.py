@@ -17,7 +17,7 @@ from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.compiled.outputs import one_hot
+from edgetrain.tasks.compile_settings.outputs import one_hot
 from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES
 from edgetrain.tasks.kinds import CLASSES, OF_LOGITS, OWN, loss_named
 

@@ -11,12 +11,12 @@ from unittest.mock import patch
 
 import keras
 import numpy as np
-import numpy.typing as npt
 import tensorflow as tf
 from keras import tree
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.tasks.compiled.losses import CompiledLoss
+from edgetrain.support.array_types import Array
+from edgetrain.tasks.compile_settings.losses import CompiledLoss
 from edgetrain.tasks.compiler.differentiating.noise import constant_noise
 from edgetrain.tasks.compiler.examples import centred_uniform
 from edgetrain.tasks.compiler.keras_loops import KerasLoops
@@ -32,7 +32,6 @@ from edgetrain.tasks.keras_internals import (
 )
 from edgetrain.tasks.models import parts_of, with_endings
 
-Array = npt.NDArray[Any]
 Tensor = Any
 #: Methods of a model that a subclass may change, and that programs do not call.
 METHODS: Final = ("train_step", "compute_loss", "predict_step")

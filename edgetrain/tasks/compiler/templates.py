@@ -17,7 +17,7 @@ from ai_edge_litert.schema_py_generated import Model
 from edgetrain.contracts import FrozenWeight, TaskSpec
 from edgetrain.detection.centres import BOX_NUMBERS, LOGITS, NO_CENTRE
 from edgetrain.errors import ProgramInvalid
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.tasks.compiler.checking import compare
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.normalizing import fused_layers
@@ -45,7 +45,7 @@ class Template:
 
 
 def template_of(model: Any, spec: TaskSpec) -> Template:
-    """Return the template from which `frozen_with` makes a frozen model with any weights.
+    """Return the template from which `fill_template` makes a frozen model with any weights.
 
     It is checked against Keras; the model keeps its weights.
 
@@ -149,7 +149,7 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
 def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> None:
     """Check that a model made from the template returns the same as Keras, so that nothing else in it depends on the removed weights."""
     x = random_examples(np.random.default_rng(SEED), model, spec, 1)
-    program = frozen_with(template.body, spec.model_copy(update={"frozen": template.places}), weights)
+    program = fill_template(template.body, spec.model_copy(update={"frozen": template.places}), weights)
     interpreter = Interpreter(model_content=program, num_threads=1)
     interpreter.allocate_tensors()
     interpreter.set_tensor(interpreter.get_input_details()[0]["index"], x)

@@ -68,7 +68,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
 
 def _check_header(file: str, tensors: tuple[TensorSpec, ...]) -> None:
     """Raise `TaskInvalid` if no round would read an update with these tensors."""
-    size, most = len(weights.header_bytes(tensors)), limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
+    size, most = len(weights.encode_header(tensors)), limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
     if len(tensors) > limits.MAX_TENSORS or size > most:
         raise TaskInvalid(
             f"{file}: initial_weights returns {len(tensors):,} weights that travel, whose names and shapes take {size:,} bytes: expected "

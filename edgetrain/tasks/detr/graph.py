@@ -8,7 +8,8 @@ import numpy as np
 import numpy.typing as npt
 from ai_edge_litert import schema_py_generated as schema
 
-from edgetrain.tasks.model_writer import Array, ModelWriter, Operator, Tensor, channel_scales
+from edgetrain.support.array_types import Array
+from edgetrain.tasks.model_writer import ModelWriter, Operator, Tensor, channel_scales
 
 
 class Graph(ModelWriter):

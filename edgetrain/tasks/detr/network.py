@@ -10,8 +10,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.detr.graph import Graph
-from edgetrain.tasks.model_writer import Array, Tensor
+from edgetrain.tasks.model_writer import Tensor
 
 BACKBONE: Final = "model.backbone.conv_encoder.model"
 STAGES: Final = 4

@@ -76,7 +76,7 @@ class ShortTask(Task):
             )
         loaded = load()
         if not isinstance(loaded, tuple) or len(loaded) != 2:  # x, y
-            return loaded  # type: ignore[no-any-return]
+            return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
             return Examples(*loaded[0], *loaded[1])
         x, y = map(np.asarray, loaded)
@@ -154,8 +154,8 @@ def _of_model(
     """Return the task's class: the file's `settings`, or else what the model was compiled with, or else what follows from its shapes."""
     import keras
 
-    from edgetrain.tasks.compiled.losses import compiled_loss
-    from edgetrain.tasks.compiled.settings import compiled_attributes, loss_attributes, outputs_of
+    from edgetrain.tasks.compile_settings.losses import compiled_loss
+    from edgetrain.tasks.compile_settings.settings import compiled_attributes, loss_attributes, outputs_of
     from edgetrain.tasks.copies import copy_of
     from edgetrain.tasks.model_shapes import functional, shapes_of
 

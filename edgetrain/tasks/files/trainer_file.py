@@ -20,7 +20,7 @@ from edgetrain.contracts.trainers import DP_SGD, PARAMETERS, unread, without_arr
 from edgetrain.contracts.tunable import OwnValue, Tunable, convert_values
 from edgetrain.detection.centres import OBJECT_NUMBERS
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
-from edgetrain.runtime.trainers.arrays import Array, by_name, named_arrays
+from edgetrain.runtime.trainers.arrays import by_name, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.declarations import read_image_input, read_train_metrics, read_tunable
@@ -29,6 +29,7 @@ from edgetrain.runtime.trainers.named_files import remarks_on_own_list
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
 from edgetrain.runtime.trainers.reading import read_parameters
 from edgetrain.runtime.trainers.supplied import complete
+from edgetrain.support.array_types import Array
 from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask

@@ -8,11 +8,12 @@ import numpy as np
 
 from edgetrain.errors import ModelDiverged
 from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.int8.network import Network
-from edgetrain.tasks.model_writer import Array, ModelWriter
+from edgetrain.tasks.model_writer import ModelWriter
 
 #: The logits' lowest level, a score of 0.001. Weaker cells are not objects, so no levels are spent on them.
-LEAST_LOGIT: Final = -7.0
+MIN_LOGIT: Final = -7.0
 #: The logits' range ends this far above the highest one seen: neighbours that both reach the end would both be centres.
 HEADROOM: Final = 1.0
 #: Boxes matter only in cells with a logit above this, a score of 0.05, and in each image's best cell.
@@ -28,7 +29,7 @@ class Observed:
     means: Array
 
 
-def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
+def observe(network: Network, images: Iterable[Array]) -> dict[int, Observed]:
     """Return what all computed tensors of a rewritten network hold. Ranges include the extremes: in a detector, those are the objects.
 
     Raises:
@@ -36,7 +37,7 @@ def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
     """
     seen: dict[int, list[tuple[float, float, Array]]] = {}
     logits, boxes = network.outputs
-    for tensors in _computed(network, pictures):
+    for tensors in _computed(network, images):
         best = tensors[logits].max(axis=-1)
         tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
         for number, values in tensors.items():
@@ -46,12 +47,12 @@ def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
     observed = {}
     for number, own in seen.items():
         lows, highs, each = zip(*own, strict=True)
-        low, high = (LEAST_LOGIT, max(highs) + HEADROOM) if number == logits else (min(lows), max(highs))
+        low, high = (MIN_LOGIT, max(highs) + HEADROOM) if number == logits else (min(lows), max(highs))
         observed[number] = Observed(low, high, np.mean(each, axis=0))
     return observed
 
 
-def _computed(network: Network, pictures: Iterable[Array]) -> Iterator[dict[int, Array]]:
+def _computed(network: Network, images: Iterable[Array]) -> Iterator[dict[int, Array]]:
     """Yield all computed tensors for each image."""
     writer = ModelWriter(str(network.input), network.shapes[network.input])
     written = {network.input: writer.input}
@@ -59,9 +60,9 @@ def _computed(network: Network, pictures: Iterable[Array]) -> Iterator[dict[int,
         inputs = [written.get(number) or writer.stored(network.constants[number]) for number in step.inputs]
         written[step.output] = writer.apply(step.code, inputs, network.shapes[step.output], step.options)
     model = FrozenModel(writer.model({str(step.output): written[step.output] for step in network.steps}))
-    for picture in pictures:
-        model.run(picture, str(network.outputs[0]))
-        tensors = {network.input: picture} | {int(name): model.read(name) for name in model.outputs}
+    for image in images:
+        model.run(image, str(network.outputs[0]))
+        tensors = {network.input: image} | {int(name): model.read(name) for name in model.outputs}
         if not all(np.isfinite(tensors[number]).all() for number in network.outputs):
             raise ModelDiverged("the detector returned numbers that are not finite, so it cannot be calibrated")
         yield tensors

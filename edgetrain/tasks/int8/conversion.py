@@ -12,11 +12,12 @@ from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.detection.centres import BOXES, LOGITS
 from edgetrain.errors import UsageError
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
 from edgetrain.tasks.int8.calibration import Observed, observe
 from edgetrain.tasks.int8.network import Network, Step, read_network
 from edgetrain.tasks.int8.rewriting import channel_axis, is_convolution, rewrite, weights_of
-from edgetrain.tasks.model_writer import Array, ModelWriter, Operator, Tensor, channel_scales
+from edgetrain.tasks.model_writer import ModelWriter, Operator, Tensor, channel_scales
 
 #: The operators that are written, each with its first version for int8. The Edge TPU's documentation lists all of them.
 VERSIONS: Final[Mapping[int, int]] = {
@@ -99,13 +100,13 @@ def convertible(file: bytes) -> Network:
     return network
 
 
-def to_int8(network: Network, pictures: Iterable[Array]) -> bytes:
-    """Return a file with the inputs and outputs of `model.tflite`, in int8. `pictures` are for calibration, in the model's size.
+def to_int8(network: Network, images: Iterable[Array]) -> bytes:
+    """Return a file with the inputs and outputs of `model.tflite`, in int8. `images` are for calibration, in the model's size.
 
     Raises:
         ModelDiverged: the network returns numbers that are not finite.
     """
-    return _Int8Writer(network, observe(network, pictures)).detector()
+    return _Int8Writer(network, observe(network, images)).detector()
 
 
 def _is_known(network: Network, step: Step) -> bool:

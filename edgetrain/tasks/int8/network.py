@@ -9,8 +9,9 @@ from ai_edge_litert import schema_py_generated as schema
 from ai_edge_litert.interpreter import Interpreter, OpResolverType
 
 from edgetrain.detection.centres import BOXES
+from edgetrain.support.array_types import Array
 from edgetrain.tasks.compiler.half_precision import operator_of
-from edgetrain.tasks.model_writer import Array, Operator
+from edgetrain.tasks.model_writer import Operator
 
 #: A maximum with a number this low changes nothing: `edgetrain.tasks.compiler.freezing` keeps weights apart with such operators.
 BELOW_ALL: Final = -1e29

@@ -95,7 +95,7 @@ def _json_rows() -> list[Row]:
         Row("JSON: no file", 400, "file_missing", body=sent(name="x.jpg")),
         Row("JSON: {}", 400, "file_missing", body=b"{}"),
     ]
-    names = {"a number": 5, "null": None, "a list": ["x.jpg"], "too long": "x" * (limits.PICTURE_NAME_CHARACTERS + 1)}
+    names = {"a number": 5, "null": None, "a list": ["x.jpg"], "too long": "x" * (limits.IMAGE_NAME_CHARACTERS + 1)}
     rows += [Row(f"name: {name}", 400, "name_invalid", body=picture(JPEG, name=value)) for name, value in names.items()]
     half = f'{{"name": "\\ud800.jpg", "file": "{good}"}}'.encode()
     return [*rows, Row("name: half a character", 400, "name_invalid", body=half)]
@@ -126,13 +126,13 @@ def _base64_rows() -> list[Row]:
     return [Row(f"file: {name}", 400, "file_invalid", body=sent(file=value)) for name, value in files.items()]
 
 
-def _picture_rows() -> list[Row]:
+def _image_rows() -> list[Row]:
     gif = file_of(gradient(8, 8), "GIF")
     whole = jpeg(400, 300)
-    large = b"\xff\xd8\xff" + bytes(limits.PICTURE_BYTES)
-    wide = png(limits.PICTURE_SIDE + 1, 1)
+    large = b"\xff\xd8\xff" + bytes(limits.IMAGE_BYTES)
+    wide = png(limits.IMAGE_SIDE + 1, 1)
     bomb = png(1, 1).replace(b"\x00\x00\x00\x01\x00\x00\x00\x01\x08", b"\x00\x00\xff\xff\x00\x00\xff\xff\x08", 1)
-    pictures = {
+    images = {
         "nothing": (b"", 400, "picture_empty"),
         "text as image": (TEXT, 415, "picture_type"),
         "GIF": (gif, 415, "picture_type"),
@@ -149,12 +149,11 @@ def _picture_rows() -> list[Row]:
         "a decompression bomb": (bomb, 413, "picture_dimensions"),
     }
     as_json = [
-        Row(f"image in JSON: {name}", status, code, body=picture(body))
-        for name, (body, status, code) in pictures.items()
+        Row(f"image in JSON: {name}", status, code, body=picture(body)) for name, (body, status, code) in images.items()
     ]
     as_body = [
         Row(f"image: {name}", status, code, headers=dict(AS_JPEG), body=body)
-        for name, (body, status, code) in pictures.items()
+        for name, (body, status, code) in images.items()
     ]
     url = sent(file="data:image/jpeg;base64,")
     return [*as_json, *as_body, Row("image: an empty data URL", 400, "picture_empty", body=url)]
@@ -440,7 +439,7 @@ def _right_rows() -> list[Row]:
         "name with a line break": picture(JPEG, name="x.jpg\r\nX-Injected: yes"),
         "name in another script": picture(JPEG, name="фото 📷.jpg"),
         "name with a null character": picture(JPEG, name="x\u0000.jpg"),
-        "the longest name": picture(JPEG, name="ж" * limits.PICTURE_NAME_CHARACTERS),
+        "the longest name": picture(JPEG, name="ж" * limits.IMAGE_NAME_CHARACTERS),
         "an empty name": picture(JPEG, name=""),
         "no name": picture(JPEG),
         "a name that says GIF": picture(JPEG, name="x.gif"),
@@ -471,7 +470,7 @@ def _right_rows() -> list[Row]:
 
 
 ROWS: list[Row] = [
-    *(*_json_rows(), *_base64_rows(), *_picture_rows(), *_header_rows(), *_parameter_rows(), *_model_rows()),
+    *(*_json_rows(), *_base64_rows(), *_image_rows(), *_header_rows(), *_parameter_rows(), *_model_rows()),
     *(*_feedback_rows(), *_review_rows(), *_run_rows(), *_prediction_rows()),
     *(*_gateway_rows(), *_right_rows()),
 ]

@@ -131,7 +131,7 @@ class Cloud:
 
 def update_of(ticket: Ticket, values: list[float] | None = None, **changed: str) -> bytes:
     """Return the bytes of a client's update."""
-    metadata = weights.update_metadata(
+    metadata = weights.make_update_metadata(
         run_id=ticket.run_id,
         round_number=ticket.round,
         client=ticket.client,

@@ -37,7 +37,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.rows import TableRows
 from edgetrain.support.telemetry import Measures
-from tests.helpers.fakes.api import FakeContext, FakeEndpoints, FakePictures, FakeVersions
+from tests.helpers.fakes.api import FakeContext, FakeEndpoints, FakeImages, FakeVersions
 from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.feedback import FakeFeedback
@@ -119,7 +119,7 @@ class Api:
     """The routes with their services."""
 
     endpoints: FakeEndpoints = field(default_factory=FakeEndpoints)
-    pictures: FakePictures | None = field(default_factory=FakePictures)
+    pictures: FakeImages | None = field(default_factory=FakeImages)
     versions: FakeVersions = field(default_factory=FakeVersions)
     feedback: FakeFeedback = field(default_factory=FakeFeedback)
     federation: Federation = field(default_factory=memory_federation)

@@ -31,8 +31,8 @@ class Looking:
             page.emulate_media(color_scheme=scheme)
             path = FOLDER / f"{view}-{self.kind}-{scheme}.png"
             page.screenshot(path=path, full_page=True)
-            with Image.open(path) as picture:
-                assert len(picture.convert("RGB").resize((64, 64)).getcolors(4096)) > 20, f"{path} is blank"
+            with Image.open(path) as image:
+                assert len(image.convert("RGB").resize((64, 64)).getcolors(4096)) > 20, f"{path} is blank"
         width = page.evaluate("() => document.documentElement.scrollWidth")
         assert width <= page.viewport_size["width"], f"{view} is wider than the {self.kind}'s screen"
         self.found[view] = axe(page)

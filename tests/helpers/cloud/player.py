@@ -22,7 +22,7 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.session import Cloud, folder_of
-from tests.helpers.cloud.target import MOST_CLIENTS, BeyondAllowance, in_an_account, session_allowance
+from tests.helpers.cloud.target import MAX_CLIENTS, BeyondAllowance, in_an_account, session_allowance
 
 TASK = "digits"
 #: The smaller model of the task, because these tests are about rounds.
@@ -68,8 +68,8 @@ class Player:
     def data(self, clients: int, seed: int) -> DataIndex:
         """Make a split of `clients` clients the task's current data."""
         if in_an_account():
-            if clients > MOST_CLIENTS:
-                raise BeyondAllowance(f"{clients} clients: expected at most {MOST_CLIENTS} in an account")
+            if clients > MAX_CLIENTS:
+                raise BeyondAllowance(f"{clients} clients: expected at most {MAX_CLIENTS} in an account")
             session_allowance().clients = clients
         return import_data(self.federation, get_task(TASK), Split(clients=clients, alpha=0.5, seed=seed))
 

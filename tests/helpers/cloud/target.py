@@ -24,7 +24,7 @@ TARGET_VARIABLE = "EDGETRAIN_TEST_TARGET"
 SITE_PROFILE_VARIABLE, SITE_REGION_VARIABLE = "EDGETRAIN_TEST_SITE_PROFILE", "EDGETRAIN_TEST_SITE_REGION"
 EMBEDDED, AWS = "embedded", "aws"
 #: Maximum number of clients that a test may import there.
-MOST_CLIENTS = 50
+MAX_CLIENTS = 50
 
 
 class BeyondAllowance(Exception):
@@ -86,7 +86,7 @@ class Allowance:
     rounds: int
     trainings: int
     #: The clients of the data that were imported last. A round cannot train more.
-    clients: int = MOST_CLIENTS
+    clients: int = MAX_CLIENTS
 
     def take(self, run_input: dict[str, Any]) -> None:
         """Count a run before it starts. An invalid run only counts as an execution.

@@ -16,11 +16,11 @@ import numpy as np
 from PIL import Image
 
 from edgetrain.datasets.boxes.checks import objects_of
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture
+from edgetrain.datasets.boxes.pictures import AnnotatedImage
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.sdk.cloud.connection import Connection
 
-PICTURE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")
+IMAGE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")
 BASE64 = re.compile(rb"[A-Za-z0-9+/_-]{64,}")
 NUMBER = re.compile(rb"(?<![\w.+/-])\d{1,4}(?:\.\d+)?(?![\w.+/-])")
 #: Bytes that identify a piece of an image or a box.
@@ -66,19 +66,19 @@ def _as_json(value: object) -> bytes:
 class Traces:
     """Recognises images by name, by their pixels for a network with this `side`, and as files of any size; and their boxes."""
 
-    def __init__(self, pictures: Sequence[AnnotatedPicture], side: int) -> None:
-        self._names = re.compile("|".join(re.escape(Path(picture.name).stem) for picture in pictures).encode())
-        self._thumbnails = np.stack([_thumbnail(picture.read()) for picture in pictures])
+    def __init__(self, pictures: Sequence[AnnotatedImage], side: int) -> None:
+        self._names = re.compile("|".join(re.escape(Path(image.name).stem) for image in pictures).encode())
+        self._thumbnails = np.stack([_thumbnail(image.read()) for image in pictures])
         self._pieces: dict[bytes, str] = {}
         self._boxes: list[Sequence[float]] = []
-        for picture in pictures:
-            pixels = resize(read_picture(picture.read()).rgb, side, side).reshape(-1, PIECE)
+        for image in pictures:
+            pixels = resize(read_picture(image.read()).rgb, side, side).reshape(-1, PIECE)
             varied = pixels[np.argmax((np.diff(np.sort(pixels.astype(int))) != 0).sum(1))]
             for kind in (np.uint8, np.float32):
                 self._pieces[varied.astype(kind).tobytes()] = "pixels"
-            rows = objects_of(picture.boxes, picture.width, picture.height, len(picture.boxes))
+            rows = objects_of(image.boxes, image.width, image.height, len(image.boxes))
             self._pieces |= {row[1:5].tobytes(): "box" for row in rows}
-            self.add_boxes(rows[:, 1:5].tolist(), picture.width, picture.height)
+            self.add_boxes(rows[:, 1:5].tolist(), image.width, image.height)
 
     def add_boxes(self, corners: Iterable[Sequence[float]], width: int, height: int) -> None:
         """Also recognise boxes, given as shares of an image, in the notations of COCO, Pascal VOC, YOLO and detections."""
@@ -99,7 +99,7 @@ class Traces:
         # Searching a body for each of thousands of pieces would take minutes.
         likely = compress(self._pieces.items(), _among(starts, _words(body)))
         yield from (kind for piece, kind in likely if piece in body)
-        for start in PICTURE.finditer(body):
+        for start in IMAGE.finditer(body):
             with suppress(OSError):  # weights may begin like an image by chance
                 if np.abs(self._thumbnails - _thumbnail(body[start.start() :])).mean(1).min() < ALIKE:
                     yield "picture"

@@ -27,7 +27,7 @@ from tests.helpers.engines.rules import RULES, KnownNoise, rule_of
 from tests.helpers.engines.splitting import FINEST, magnified
 
 #: A larger network is only laid out.
-MOST_BYTES = 4 << 20
+MAX_BYTES = 4 << 20
 EXTENTS = (1, 1, 2, 2, 3, 3, 4, 5, 7, 8, 9, 16, 17, 33)
 EXTREMES = (-(2**31), 1 - 2**31, -1, 0, 255, 46_341, 65_536, 65_537, 2**30, 2**31 - 1, 2**31, 2**32 + 1, 2**64)
 NUMBERS = (0.0, 1e-45, 0.1, 0.5, 1 - 1e-9, 1.0, 6.0, 1e38, 1e300, -1.0)
@@ -258,7 +258,7 @@ def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
         if (
             not 0
             < library.network_bytes(ctypes.byref(structures.described(steps, spec, spec.program_batch)))
-            <= MOST_BYTES
+            <= MAX_BYTES
         ):
             counts["too large"] += 1
             continue

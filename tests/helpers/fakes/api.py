@@ -10,12 +10,12 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, ServedPointer
 from edgetrain.errors import InputInvalid, RequestRefused
-from edgetrain.prediction.interfaces import interface_of
+from edgetrain.prediction.interfaces import describe_interface
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_body
 from edgetrain.stores.central.endpoints import EndpointAnswer, EndpointReply, not_a_detector, not_promoted
 from tests.helpers.fakes.stores import MemoryStore
-from training_jobs.serve.reading import read_wishes
+from training_jobs.serve.reading import parse_options
 
 ROWS = [[0, 0.9, 0.1, 0.2, 0.5, 0.75], [2, 0.4, 0.0, 0.0, 1.0, 1.0]]
 
@@ -63,10 +63,10 @@ class FakeEndpoints:
         try:
             if (predictor := self.predictors.get(task)) is None:
                 spec = DetectorSpec.model_validate_json(detector("cat"))
-                unloaded: Any = SimpleNamespace(interface=interface_of(spec), form=None)
+                unloaded: Any = SimpleNamespace(interface=describe_interface(spec), form=None)
                 reply: Any = {"predictions": [{"objects": []}] * len(read_body(unloaded, body, media_type))}
             else:
-                wishes = read_wishes(";".join(f"{name}={value}" for name, value in (notation or {}).items()))
+                wishes = parse_options(";".join(f"{name}={value}" for name, value in (notation or {}).items()))
                 inputs = read_body(predictor, body, media_type, wishes.reading, wishes.separator)
                 answers = predictor.predict(inputs, min_score=min_score, max_detections=max_detections)
                 reply = answers.reply()
@@ -77,7 +77,7 @@ class FakeEndpoints:
 
 
 @dataclass
-class FakePictures:
+class FakeImages:
     """A write-only bucket: key -> (bytes, content type, name)."""
 
     kept: dict[str, tuple[bytes, str, str]] = field(default_factory=dict)

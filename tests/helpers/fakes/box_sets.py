@@ -5,7 +5,7 @@ import zlib
 from collections.abc import Mapping
 from pathlib import Path
 
-from edgetrain.datasets.boxes.pictures import PictureCollection
+from edgetrain.datasets.boxes.pictures import ImageCollection
 from tests.helpers.fakes.coco import annotation, jpeg
 
 #: Path -> content. None is an image of 400 x 200 pixels whose bytes differ from all others'.
@@ -41,10 +41,10 @@ def coco(*names: str, categories: tuple[str, ...] = ("cat", "dog"), boxes: bool 
     return json.dumps({"images": images, "annotations": dogs, "categories": named})
 
 
-def splits(collection: PictureCollection) -> dict[str, str]:
+def splits(collection: ImageCollection) -> dict[str, str]:
     """Return the stems of the images in each split, sorted and joined; `drawn` are those from which the import draws a test set."""
     stems: dict[str, list[str]] = {}
-    for picture in collection:
-        split = "validation" if picture.validation else {None: "drawn", False: "train", True: "test"}[picture.held_out]
-        stems.setdefault(split, []).append(Path(picture.name).stem)
+    for image in collection:
+        split = "validation" if image.validation else {None: "drawn", False: "train", True: "test"}[image.held_out]
+        stems.setdefault(split, []).append(Path(image.name).stem)
     return {split: "".join(sorted(own)) for split, own in stems.items()}

@@ -8,7 +8,7 @@ from typing import Any
 
 from PIL import Image
 
-from edgetrain.datasets.boxes.pictures import PictureCollection
+from edgetrain.datasets.boxes.pictures import ImageCollection
 
 Document = dict[str, Any]
 SIZES = {"door/a.jpg": (400, 200), "door/b.jpg": (400, 200), "gate/c.jpg": (300, 300), "gate/d.jpg": (300, 300)}
@@ -57,16 +57,16 @@ def write(folder: Path, change: Callable[[Document], object] = lambda document: 
     return folder / "instances.json", folder
 
 
-def things(collection: PictureCollection) -> dict[str, list[tuple[str, list[float], bool]]]:
+def things(collection: ImageCollection) -> dict[str, list[tuple[str, list[float], bool]]]:
     """Return the objects in a collection's images."""
     return {
-        Path(picture.where.split(" (")[0]).name: [
+        Path(image.where.split(" (")[0]).name: [
             (
                 collection.labels[box.label],
                 [round(length, 3) for length in (box.xmin, box.ymin, box.width, box.height)],
                 box.crowd,
             )
-            for box in picture.boxes
+            for box in image.boxes
         ]
-        for picture in collection
+        for image in collection
     }

@@ -17,7 +17,7 @@ from edgetrain.contracts import EvaluationAnswer, Tally, TaskSpec, TensorSpec, T
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.masking.updates import mask_update
-from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.stores.base import Written
 from edgetrain.stores.fleet.devices import DeviceStore
@@ -78,14 +78,14 @@ def update_of(ticket: Ticket, specs: Sequence[TensorSpec], num_examples: int = 1
     rng = np.random.default_rng(list(ticket.client.encode()))
     delta = {spec.name: np.float32(0.1 * rng.standard_normal(spec.shape)) for spec in specs}
     delta |= {name: np.zeros_like(delta[name]) for name in kept}
-    return weights.encode(delta, assignment_of(ticket).metadata(num_examples))
+    return weights.encode(delta, make_assignment(ticket).metadata(num_examples))
 
 
 def masked_of(ticket: Ticket, spec: TaskSpec, num_examples: int = 10) -> bytes:
     """The same update with a mask on it."""
     assert ticket.masks is not None
     delta = weights.decode(update_of(ticket, spec.weights, num_examples))
-    metadata = assignment_of(ticket).metadata(num_examples)
+    metadata = make_assignment(ticket).metadata(num_examples)
     return bytes(mask_update(delta, spec, ticket.number_format, ticket.masks, metadata))
 
 

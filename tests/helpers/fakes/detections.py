@@ -7,7 +7,7 @@ import numpy as np
 from edgetrain.detection.pictures import Picture
 from edgetrain.sdk.detection.api_client import DetectionApi, Reply
 
-PICTURE = Picture(np.zeros((30, 40, 3), np.uint8), "image/png")
+IMAGE = Picture(np.zeros((30, 40, 3), np.uint8), "image/png")
 
 
 class FakeApi:
@@ -24,5 +24,5 @@ class FakeApi:
 
     def detect(self, **settings):
         return DetectionApi("https://api.example/api/", "token", self).detect(
-            b"file", PICTURE, task="objects", **settings
+            b"file", IMAGE, task="objects", **settings
         )

@@ -29,9 +29,9 @@ from edgetrain.detection.detections import Detection
 from edgetrain.device.http import Answer
 from edgetrain.errors import ApiUnavailable, SelfTestFailed
 from edgetrain.lambda_entry.route_entry import Route, serve_authoriser, serve_route
-from edgetrain.prediction.answers import Answers, best_scores
-from edgetrain.prediction.interfaces import interface_of
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.prediction.answers import Answers, compute_best_scores
+from edgetrain.prediction.interfaces import describe_interface
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.enrolling import enrol
@@ -128,14 +128,14 @@ class FakeFinder:
     found: tuple[Detection, ...] = (FOUND,)
 
     form, detector = None, SimpleNamespace(min_score=0.3, spec=DetectorSpec.model_validate_json(detector("thing")))
-    interface = interface_of(detector.spec)
+    interface = describe_interface(detector.spec)
 
     def predict(self, pictures: Any, min_score: float | None = None, **_: Any) -> Answers:
         if self.kind.startswith("errs"):
             raise RuntimeError("not a number")
         least = self.detector.spec.min_score if min_score is None else min_score
         found = tuple(one for one in self.found if one.score >= least)
-        return Answers(self.interface, best_scores([found], 1), (found,))
+        return Answers(self.interface, compute_best_scores([found], 1), (found,))
 
 
 def load(folder: Path, golden: GoldenTest | None) -> Any:
@@ -194,7 +194,7 @@ class Deployment:
             with TemporaryDirectory() as folder:
                 files = {file.name: file.read_bytes() for file in write_pumps(Path(folder)).iterdir()}
             spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
-            files[keys.SELF_TEST_FILE] = self_test_of(files[keys.MODEL_FILE], spec) or b""
+            files[keys.SELF_TEST_FILE] = make_self_test(files[keys.MODEL_FILE], spec) or b""
             return self.versions.publish(task, version, files)
         return self.versions.publish(
             task,

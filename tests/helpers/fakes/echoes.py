@@ -47,10 +47,10 @@ def detections():
     x[..., :3] = rng.normal(-8, 2.5, (200, cells, cells, 3))
     y = np.zeros((200, *spec.y[0].shape), np.float32)
     y[..., 0] = -1
-    for picture in range(200):
-        x[picture, rng.integers(cells), rng.integers(cells), picture % 2] = rng.normal(0.5, 1.5)
-        best = max(detections_in(spec, x[picture : picture + 1])[0], key=lambda one: one.score * rng.uniform(0.2, 1))
+    for image in range(200):
+        x[image, rng.integers(cells), rng.integers(cells), image % 2] = rng.normal(0.5, 1.5)
+        best = max(detections_in(spec, x[image : image + 1])[0], key=lambda one: one.score * rng.uniform(0.2, 1))
         box = np.array([best.xmin, best.ymin, best.xmax, best.ymax])
         box[2] -= rng.uniform(0, 0.55) * (box[2] - box[0])
-        y[picture, 0] = (best.label % 2, *box, picture % 17 == 0)
+        y[image, 0] = (best.label % 2, *box, image % 17 == 0)
     return Echo(spec), x, y

@@ -10,7 +10,7 @@ from edgetrain.contracts import Feedback
 from edgetrain.stores.central.feedback import FeedbackStore
 from tests.helpers.fakes.stores import MemoryStore
 
-PICTURE = b"the bytes of a picture"
+IMAGE = b"the bytes of a picture"
 
 
 @dataclass
@@ -70,12 +70,12 @@ class FakeFeedback:
 
 
 def waiting_feedback(name: str = "f", **more: Any) -> Feedback:
-    """Return a pending row with the image `PICTURE`."""
+    """Return a pending row with the image `IMAGE`."""
     settings = {
         "id": name,
         "task": "objects",
         "picture_key": f"feedback/objects/{name}.jpg",
-        "sha256": hashlib.sha256(PICTURE).hexdigest(),
+        "sha256": hashlib.sha256(IMAGE).hexdigest(),
         "width": 40,
         "height": 30,
         "objects": ((1, 0.1, 0.2, 0.5, 0.75),),

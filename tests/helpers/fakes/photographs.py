@@ -1,11 +1,11 @@
 """A task for photographs in class folders."""
 
 from edgetrain.datasets.boxes.checks import Box
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection
+from edgetrain.datasets.boxes.pictures import AnnotatedImage, ImageCollection
 from tests.helpers.fakes.coco import jpeg
 
 
-class Photographs(PictureCollection):
+class Photographs(ImageCollection):
     """Clients with `each` training images and a test image. Their first image has `most_objects` boxes."""
 
     kind, labels = "coco", ("cell",)
@@ -26,4 +26,4 @@ class Photographs(PictureCollection):
                 id_ = 100 * place + number
                 boxes = [Box(100 * id_ + i, 0, i, 2, 5, 5) for i in range(1 if number else self.most_objects)]
                 is_test, validation = number == self._each, self.has_validation and number == 1
-                yield AnnotatedPicture(id_, f"{id_}.jpg", client, is_test, 40, 30, boxes, "", lambda: body, validation)
+                yield AnnotatedImage(id_, f"{id_}.jpg", client, is_test, 40, 30, boxes, "", lambda: body, validation)

@@ -9,8 +9,8 @@ import numpy as np
 from edgetrain.contracts import ClientSettings, ModelPointer, TaskSpec, TensorSpec
 from edgetrain.federated.weights import decode
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.runtime.program import Outcome
 from edgetrain.runtime.steps import Correction
+from edgetrain.runtime.training_program import Outcome
 from edgetrain.stores.base import read_verified
 
 SPEC = TaskSpec(
@@ -124,7 +124,7 @@ class CentredProgram(ToyProgram):
 
 @dataclass
 class ToyPrograms:
-    """A fake of `Programs` that returns one program, and records the requests."""
+    """A fake of `ProgramCache` that returns one program, and records the requests."""
 
     program: ToyProgram = field(default_factory=ToyProgram)
     asked: list[tuple[str, str]] = field(default_factory=list)

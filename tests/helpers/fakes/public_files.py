@@ -34,8 +34,8 @@ def _cifar() -> bytes:
     with tarfile.open(fileobj=body, mode="w:gz") as archive:
         for name, part in parts.items():
             records = b"".join(
-                bytes([label]) + b"".join(picture[..., colour].tobytes() for colour in range(3))
-                for picture, label in zip(*part, strict=True)
+                bytes([label]) + b"".join(image[..., colour].tobytes() for colour in range(3))
+                for image, label in zip(*part, strict=True)
             )
             entry = tarfile.TarInfo(f"cifar-10-batches-bin/{name}.bin")
             entry.size = len(records)

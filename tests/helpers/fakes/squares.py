@@ -34,8 +34,8 @@ def files() -> dict[str, bytes]:
 
     from edgetrain.tasks.compiler.freezing import freeze
 
-    picture, answer = Input((SIDE, SIDE, 3)), layers.Conv2D(6, SQUARE, strides=SIDE // CELLS, padding="same")
-    model = Model(picture, answer(layers.Rescaling(1 / 255)(picture)))
+    image, answer = Input((SIDE, SIDE, 3)), layers.Conv2D(6, SQUARE, strides=SIDE // CELLS, padding="same")
+    model = Model(image, answer(layers.Rescaling(1 / 255)(image)))
     kernel = np.zeros((SQUARE, SQUARE, 3, 6), np.float32)
     kernel[..., :2] = np.eye(3, 2) * 16 / SQUARE**2
     answer.set_weights([kernel, np.array([-11, -11, 0, 0, 0.05, -0.05])])
@@ -56,7 +56,7 @@ def picture(number: int) -> tuple[np.ndarray, int, int, int]:
     return rgb, number % 2, left, top
 
 
-def write_pictures(folder: Path, numbers: range, annotations: Path | None = None) -> Path:
+def write_images(folder: Path, numbers: range, annotations: Path | None = None) -> Path:
     """Write images into a folder, with a COCO file if one is named."""
     folder.mkdir(parents=True)
     images, boxes = [], []

@@ -187,7 +187,7 @@ class MemorySessions:
     refused: dict[str, Exception] = field(default_factory=dict)
     asked: list[tuple[str, str]] = field(default_factory=list)
 
-    def stores_of(self, run_id: str, client: str) -> RoundStores:
+    def open_stores(self, run_id: str, client: str) -> RoundStores:
         self.asked.append((run_id, client))
         if client in self.refused:
             raise self.refused[client]

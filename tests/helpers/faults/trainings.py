@@ -165,10 +165,8 @@ class Trainings(Playing[Published]):
 
     def _answering(self, task: str) -> int:
         """Return the version with which a task's endpoint answers."""
-        picture, _ = draw_scene(0, 0, 0, held_out=False)
-        return int(
-            self._endpoints.detect(task, picture, "image/jpeg", min_score=None, max_detections=None).version or 0
-        )
+        image, _ = draw_scene(0, 0, 0, held_out=False)
+        return int(self._endpoints.detect(task, image, "image/jpeg", min_score=None, max_detections=None).version or 0)
 
 
 def _called(kind: type[Task], name: str) -> Task:

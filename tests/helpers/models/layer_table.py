@@ -10,7 +10,7 @@ CLASSES = 4
 IMAGE, SERIES, VECTOR = (8, 9, 3), (6, 5), (7,)
 #: For recurrent layers: a first step, one between others, and a last one.
 STEPS = (3, 5)
-#: The range of values in pictures.
+#: The range of values in images.
 UNIT = (0, 1)
 
 

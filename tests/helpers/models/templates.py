@@ -2,13 +2,13 @@
 
 import numpy as np
 
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.tasks.compiler import templates
 from tests.helpers.models.networks import interpreter
 
 
 def filled(template: templates.Template, spec, weights) -> bytes:
-    return frozen_with(template.body, spec.model_copy(update={"frozen": template.places}), weights)
+    return fill_template(template.body, spec.model_copy(update={"frozen": template.places}), weights)
 
 
 def answers(program: bytes, x: np.ndarray) -> dict[str, np.ndarray]:

@@ -21,7 +21,7 @@ from edgetrain.runtime.native.draws import fill_uniform
 from edgetrain.runtime.native.library import load_library
 from edgetrain.runtime.native.noise import SecretNoise
 from edgetrain.runtime.native.sums import fastest_sums
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 
 SEED = bytes(range(32))
 #: Not a multiple of any vector length.

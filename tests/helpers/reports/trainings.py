@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.central.write_training_report import write_training_report
+from edgetrain.central_steps.write_training_report import write_training_report
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -50,8 +50,8 @@ def pictures(count: int = 4) -> np.ndarray:
     x = np.zeros((count, 96, 96, 3), np.uint8)
     x[..., 0] = np.arange(96, dtype=np.uint8)[None, None, :] * 2
     x[..., 2] = 90
-    for number, picture in enumerate(x):
-        picture[20:50, 10 + 12 * number : 40 + 12 * number] = (230, 200, 40)
+    for number, image in enumerate(x):
+        image[20:50, 10 + 12 * number : 40 + 12 * number] = (230, 200, 40)
     return x
 
 

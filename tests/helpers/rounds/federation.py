@@ -37,7 +37,7 @@ from edgetrain.rounds.aggregate_tile import aggregate_tile
 from edgetrain.rounds.close_round import close_round
 from edgetrain.rounds.evaluate_model import evaluate_model
 from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.rounds.private_round import Seeds
+from edgetrain.rounds.private_round import OpenSeedStore
 from edgetrain.rounds.reserve_privacy import reserve_privacy
 from edgetrain.rounds.seal_round import seal_round
 from edgetrain.rounds.select_clients import select_clients
@@ -63,7 +63,7 @@ class Federation:
     #: Opens stores on behalf of one client. They access `stores`, unless a test provides others.
     sessions: ClientSessions = None  # type: ignore[assignment]
     #: The store of private runs' secrets, if they are not among the records.
-    seeds: Seeds | None = None
+    seeds: OpenSeedStore | None = None
 
     def __post_init__(self) -> None:
         self.sessions = self.sessions or MemorySessions(self.stores)
@@ -177,7 +177,7 @@ class Federation:
         cohort = self.cohort_record(number)
         member = cohort.member(client)
         assert member is not None
-        fields = weights.update_metadata(
+        fields = weights.make_update_metadata(
             run_id=RUN,
             round_number=number,
             client=client,

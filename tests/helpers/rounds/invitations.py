@@ -1,7 +1,7 @@
 """A round that is open to devices."""
 
 from edgetrain.contracts import ClientSettings, NumberFormat, OpenRound, StoredFile
-from edgetrain.federated.invitations import share_of
+from edgetrain.federated.invitations import compute_invited_share
 
 FILE = StoredFile(key="x", sha256="0" * 64, size=1)
 START = 1_000.0
@@ -16,7 +16,7 @@ def opened(*, seats: int, available: int, wait: float = 300, number: int = 1) ->
         task_token="token",
         goal=seats,
         seats=seats,
-        share=share_of(seats, available),
+        share=compute_invited_share(seats, available),
         opened_at=START,
         deadline=START + wait,
         program=FILE,

@@ -22,7 +22,7 @@ def as_if_frozen(patch) -> None:
     patch.setattr("edgetrain.checks.run.check_combinations", lambda _: None)
     patch.setattr("edgetrain.checks.client_settings.check_combinations", lambda _: None)
     patch.setattr(step, "load_tested", lambda *_: None)
-    patch.setattr(live_comparison, "unusable", lambda _: None)
+    patch.setattr(live_comparison, "explain_unusable", lambda _: None)
     patch.setattr(live_comparison, "measure", scoring(0.8))
 
 

@@ -38,26 +38,26 @@ def test_what_is_in_a_photograph(api, name):
     assert 0 <= ymin < ymax <= 1
 
 
-def test_every_way_to_send_a_picture_gives_the_same_answer(api):
-    picture = photograph("chelsea")
+def test_every_way_to_send_an_image_gives_the_same_answer(api):
+    image = photograph("chelsea")
     ways = [
-        {"json": as_json(picture)},
-        {"json": as_json(picture, prefix="")},
-        {"json": {"file": base64.b64encode(picture).decode().rstrip("=")}},
-        {"data": picture, "headers": {**api.authorization, "Content-Type": "image/jpeg"}},
+        {"json": as_json(image)},
+        {"json": as_json(image, prefix="")},
+        {"json": {"file": base64.b64encode(image).decode().rstrip("=")}},
+        {"data": image, "headers": {**api.authorization, "Content-Type": "image/jpeg"}},
     ]
     result = [best(api, api.request("POST", "/detections", **way)) for way in ways]
     assert result == [result[0]] * len(ways)
 
 
-def test_a_png_is_a_picture_too(api):
+def test_a_png_is_an_image_too(api):
     written = io.BytesIO()
     Image.open(io.BytesIO(photograph("chelsea"))).save(written, "PNG")
     headers = {**api.authorization, "Content-Type": "image/png"}
     assert best(api, api.request("POST", "/detections", data=written.getvalue(), headers=headers))[0] == "Cat"
 
 
-def test_boxes_refer_to_the_upright_picture(api):
+def test_boxes_refer_to_the_upright_image(api):
     upright = Image.open(io.BytesIO(photograph("coffee")))
     turned, exif = io.BytesIO(), Image.Exif()
     exif[EXIF_ORIENTATION] = ROTATED
@@ -69,28 +69,28 @@ def test_boxes_refer_to_the_upright_picture(api):
 
 
 def test_scores_and_counts_can_be_asked_for(api):
-    picture = as_json(photograph("astronaut"))
-    many = api.request("POST", f"/detections?task={TASK}&min_score=0.05", json=picture).json()[0]["prediction"]
+    image = as_json(photograph("astronaut"))
+    many = api.request("POST", f"/detections?task={TASK}&min_score=0.05", json=image).json()[0]["prediction"]
     scores = [row[1] for row in many]
     assert len(many) > 2
     assert scores == sorted(scores, reverse=True)
     assert min(scores) >= 0.05
-    two = api.request("POST", "/detections?min_score=0.05&max_detections=2", json=picture).json()[0]["prediction"]
+    two = api.request("POST", "/detections?min_score=0.05&max_detections=2", json=image).json()[0]["prediction"]
     assert two == many[:2]
 
 
-def test_the_picture_is_stored_unchanged_under_a_generated_key(api):
-    picture = photograph("coffee")
-    reply = api.request("POST", "/detections", json=as_json(picture, name="../../kaffee süß.jpg"))
+def test_the_image_is_stored_unchanged_under_a_generated_key(api):
+    image = photograph("coffee")
+    reply = api.request("POST", "/detections", json=as_json(image, name="../../kaffee süß.jpg"))
     stored = api.cloud.connection.client("s3").get_object(
         Bucket=api.outputs.data_bucket, Key=f"incoming/{reply.headers['X-Picture-Id']}.jpg"
     )
-    assert (stored["Body"].read(), stored["ContentType"]) == (picture, "image/jpeg")
+    assert (stored["Body"].read(), stored["ContentType"]) == (image, "image/jpeg")
     assert "kaffee" in " ".join(stored["Metadata"].values())
     assert reply.headers["X-Model-Version"] == "1"
 
 
-def test_pictures_expire_after_a_day(api):
+def test_images_expire_after_a_day(api):
     rules = api.cloud.connection.client("s3").get_bucket_lifecycle_configuration(Bucket=api.outputs.data_bucket)[
         "Rules"
     ]

@@ -18,7 +18,7 @@ from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.session import throttled_function
 
-PICTURE = photograph("chelsea")
+IMAGE = photograph("chelsea")
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def detect(api):
     """Check that the API works, and return a function that sends the image."""
 
     def send():
-        return api.request("POST", "/detections", json={"name": "cat.jpg", "file": base64.b64encode(PICTURE).decode()})
+        return api.request("POST", "/detections", json={"name": "cat.jpg", "file": base64.b64encode(IMAGE).decode()})
 
     assert send().status_code == 200
     return send
@@ -60,7 +60,7 @@ def serving(api):
 
 def whole(before, after):
     """Return whether everything stored in the meantime is the complete image."""
-    return all(after[key] == PICTURE for key in after.keys() - before.keys())
+    return all(after[key] == IMAGE for key in after.keys() - before.keys())
 
 
 def test_the_endpoint_dies(api, detect):
@@ -90,7 +90,7 @@ def test_the_endpoint_hangs(api, detect):
     assert whole(before, stored(api))
 
 
-def test_the_picture_cannot_be_stored(api, detect):
+def test_the_image_cannot_be_stored(api, detect):
     with denied(api, "incoming/*"):
         before = stored(api)
         assert is_ours(detect(), "storage_unavailable")

@@ -34,9 +34,9 @@ def sent(picture, *objects, **more):
 
 
 def test_from_a_detection_to_what_is_learned_from(api, contributor, reviewer, store):
-    picture = photograph("chelsea")
+    image = photograph("chelsea")
     headers = {**api.authorization, "Content-Type": "image/jpeg"}
-    detected = api.request("POST", "/detections", data=picture, headers=headers).headers
+    detected = api.request("POST", "/detections", data=image, headers=headers).headers
     correction = sent(detected["X-Picture-Id"], BOX, version=detected["X-Model-Version"])
     reply = api.request("POST", "/feedback", json=correction, headers=contributor)
     assert (reply.status_code, reply.json()["status"]) == (200, "PENDING")
@@ -48,16 +48,16 @@ def test_from_a_detection_to_what_is_learned_from(api, contributor, reviewer, st
     decided = api.request("POST", f"{path}/review", json={"decision": "accept"}, headers=reviewer)
     assert decided.json()["status"] == "ACCEPTED"
     (row,) = (accepted for accepted in store.accepted(TASK) if accepted.id == reply.json()["id"])
-    assert store.picture(row) == picture
+    assert store.picture(row) == image
     assert (row.objects, row.source) == ((tuple(BOX),), "person")
 
 
 @pytest.mark.quick
-def test_the_address_of_a_picture_needs_no_token(api, contributor, reviewer):
-    picture = photograph("astronaut")
-    kept = api.request("POST", "/feedback", json=sent(picture, BOX), headers=contributor).json()
+def test_the_address_of_an_image_needs_no_token(api, contributor, reviewer):
+    image = photograph("astronaut")
+    kept = api.request("POST", "/feedback", json=sent(image, BOX), headers=contributor).json()
     url = api.request("GET", f"/feedback/{TASK}/{kept['id']}", headers=reviewer).json()["url"]
-    assert requests.get(url, timeout=60).content == picture
+    assert requests.get(url, timeout=60).content == image
 
 
 def test_twenty_at_once_are_one(api, contributor, store):

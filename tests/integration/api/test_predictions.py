@@ -93,19 +93,19 @@ def test_only_a_promoted_version_answers(api, served):
 
 
 def test_a_detector_answers_alike_on_every_way(api, served):
-    picture, as_jpeg = photograph("chelsea"), {**api.authorization, "Content-Type": "image/jpeg"}
+    image, as_jpeg = photograph("chelsea"), {**api.authorization, "Content-Type": "image/jpeg"}
     own, shared = (
-        predict(api.url, served, f"task={task}&max_detections=1", picture, "image/jpeg").json()
+        predict(api.url, served, f"task={task}&max_detections=1", image, "image/jpeg").json()
         for task in ("objects", DETECTOR)
     )
     ((best,),) = (one["objects"] for one in shared["predictions"])
     assert (own, best["label"]) == (shared, "Cat")
-    row = api.request("POST", f"/detections?task={DETECTOR}", data=picture, headers=as_jpeg).json()[0]["prediction"][0]
+    row = api.request("POST", f"/detections?task={DETECTOR}", data=image, headers=as_jpeg).json()[0]["prediction"][0]
     assert api.request("GET", f"/labels/{DETECTOR}").json()["labels"][row[0]] == "Cat"
     deployment = Deployment(lambda: api.cloud.connection, SILENT)
-    assert deployment.detect(picture, DETECTOR)[0].label == "Cat"
-    assert deployment.predict("objects", picture).objects[0][0].row()[1:] == [best["score"], *best["box"]]
-    refused = api.request("POST", f"/detections?task={TABLE}", data=picture, headers=as_jpeg)
+    assert deployment.detect(image, DETECTOR)[0].label == "Cat"
+    assert deployment.predict("objects", image).objects[0][0].row()[1:] == [best["score"], *best["box"]]
+    refused = api.request("POST", f"/detections?task={TABLE}", data=image, headers=as_jpeg)
     assert (refused.status_code, f"/predictions?task={TABLE}" in refused.text) == (409, True)
 
 

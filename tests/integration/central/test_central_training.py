@@ -14,7 +14,7 @@ from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, fo
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.session import Cloud
-from training_jobs.checkpoints import KEPT
+from training_jobs.checkpoints import KEPT_CHECKPOINTS
 
 TASK, MODEL = "digits", "mlp"
 #: A learning rate too low to learn anything within an epoch.
@@ -111,4 +111,4 @@ def test_a_training_that_reaches_its_time_limit_publishes_its_best_epoch(cloud, 
     assert any(line.startswith("stopping ") and "60 seconds" in line for line in printed)
     assert (document.status, pointer(cloud)) == ("PROMOTED", document.version)
     kept = [*cloud.federation.models.keys(keys.job_checkpoints(document.training_id))]
-    assert 0 < len(kept) <= KEPT + 1 < len(document.history), "the job's role deletes earlier checkpoints"
+    assert 0 < len(kept) <= KEPT_CHECKPOINTS + 1 < len(document.history), "the job's role deletes earlier checkpoints"

@@ -151,7 +151,7 @@ def test_a_second_up_is_refused_and_the_first_continues(shell):
     assert shell.json("status")["pid"] == pid
 
 
-def test_a_picture_is_sent_by_a_machine_user_and_drawn(shell, tmp_path):
+def test_an_image_is_sent_by_a_machine_user_and_drawn(shell, tmp_path):
     """This covers the token, the API, the endpoint, and the first detector, which `up` has registered."""
     assert valid(shell.json("models", "verify", "objects"), "verify")["intact"]
     shell.run("users", "add", "scanner", "--scopes", "detect")

@@ -54,7 +54,7 @@ def test_data_transfer_and_cost(compared: ComparisonDocument) -> None:
         assert all(item.dollars > 0 for item in way.costs)
 
 
-def test_table_picture_and_document_are_kept(compared: ComparisonDocument, folder: Path) -> None:
+def test_table_image_and_document_are_kept(compared: ComparisonDocument, folder: Path) -> None:
     assert {path.name for path in folder.iterdir()} == {
         "comparison.json",
         "comparison.md",

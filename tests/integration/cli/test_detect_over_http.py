@@ -13,7 +13,7 @@ from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.sdk.detection import api_client as detecting
 from edgetrain.sdk.detection.api_client import DetectionApi, http_send
 
-PICTURE = Picture(np.zeros((2, 2, 3), np.uint8), "image/jpeg")
+IMAGE = Picture(np.zeros((2, 2, 3), np.uint8), "image/jpeg")
 
 
 class Answers(BaseHTTPRequestHandler):
@@ -55,7 +55,7 @@ def server():
 
 
 def detect(url):
-    return DetectionApi(url, "token", http_send()).detect(b"a jpeg", PICTURE, task="objects")
+    return DetectionApi(url, "token", http_send()).detect(b"a jpeg", IMAGE, task="objects")
 
 
 def test_an_answer(server):

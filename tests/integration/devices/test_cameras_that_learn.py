@@ -17,7 +17,7 @@ import pytest
 from benchmarks.devices import EDGETRAIN, Camera
 from benchmarks.photographs import score
 from edgetrain.datasets.boxes.coco import CocoFolder
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture
+from edgetrain.datasets.boxes.pictures import AnnotatedImage
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture, resize
@@ -62,7 +62,7 @@ class Case:
     code: str
     side: int
     labels: Sequence[str]
-    pictures: Sequence[AnnotatedPicture]
+    pictures: Sequence[AnnotatedImage]
     options: dict
     aim: float
 
@@ -90,7 +90,7 @@ def bccd() -> Case:
 
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("make_case", [generated_scenes, bccd])
-def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
+def test_devices_learn_and_detect_and_the_cloud_has_no_image_and_no_box(
     cloud: Cloud, tmp_path: Path, make_case
 ) -> None:
     case, operator, began = make_case(), Deployment(lambda: cloud.connection, SILENT), datetime.now(UTC)
@@ -127,10 +127,10 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
             lines = detect(camera, case.task, unseen[number::DEVICES], "--keep", camera.folder / "doubtful")
             assert {line["version"] for line in lines} == {done.model.version}
             found |= {line["picture"]: [Detection(*row) for row in line["detections"]] for line in lines}
-        detections = [found[Path(picture.name).name] for picture in unseen]
+        detections = [found[Path(image.name).name] for image in unseen]
         assert score(unseen, detections, len(case.labels)).ap50 > case.aim / 2
-        for picture, boxes in zip(unseen, detections, strict=True):
-            traces.add_boxes([(box.xmin, box.ymin, box.xmax, box.ymax) for box in boxes], picture.width, picture.height)
+        for image, boxes in zip(unseen, detections, strict=True):
+            traces.add_boxes([(box.xmin, box.ymin, box.xmax, box.ymax) for box in boxes], image.width, image.height)
 
         held = list(contents(cloud.connection, began))
         for kind in ("bucket", "table", "log", "execution"):
@@ -145,17 +145,17 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
         assert leaks >= {("bucket", "picture"), ("bucket", "pixels"), ("table", "box"), ("log", "picture")}
 
 
-def detect(camera: Camera, task: str, pictures: Sequence[AnnotatedPicture], *options: str | Path) -> list[dict]:
+def detect(camera: Camera, task: str, pictures: Sequence[AnnotatedImage], *options: str | Path) -> list[dict]:
     """Let a device look at images, and return its lines."""
     (folder := camera.folder / f"seen{options[0]}").mkdir()
-    for picture in pictures:
-        (folder / Path(picture.name).name).write_bytes(picture.read())
+    for image in pictures:
+        (folder / Path(image.name).name).write_bytes(image.read())
     words = camera.command("run", "--task", task, "--camera", folder, "--once", *options)
     return [json.loads(line) for line in subprocess.run(words, stdout=subprocess.PIPE, check=True).stdout.splitlines()]
 
 
 @contextmanager
-def planted(cloud: Cloud, picture: AnnotatedPicture, side: int) -> Iterator[None]:
+def planted(cloud: Cloud, picture: AnnotatedImage, side: int) -> Iterator[None]:
     """During the block, a bucket has an image's compressed pixels, a table one of its boxes, and a log its file."""
     s3, dynamodb, logs = (cloud.connection.client(name) for name in ("s3", "dynamodb", "logs"))
     arrays, box, name = io.BytesIO(), picture.boxes[0], "planted"

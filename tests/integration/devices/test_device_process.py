@@ -144,8 +144,8 @@ def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
         assert (row.source, row.model_version) == (f"device:{listed['device']}", first)
         program.send_signal(signal.SIGKILL)
 
-    with (PHOTOGRAPHS / "chelsea.png").open("rb") as picture:
-        piped = machine.edgetrain("device", "run", "--task", TASK, "--input", "-", "--send", "none", stdin=picture)
+    with (PHOTOGRAPHS / "chelsea.png").open("rb") as image:
+        piped = machine.edgetrain("device", "run", "--task", TASK, "--input", "-", "--send", "none", stdin=image)
     assert json.loads(piped.stdout) == result | {"picture": "-", "frame": 1, "time": ANY}
 
     second = publish(api)

@@ -18,7 +18,7 @@ from edgetrain.support.architectures import this_architecture
 from tests.account.page import MEASURED
 from tests.account.stacks import arm_prefix
 from tests.helpers.cloud.player import Player
-from tests.helpers.cloud.target import MOST_CLIENTS, in_an_account
+from tests.helpers.cloud.target import MAX_CLIENTS, in_an_account
 
 Record = Callable[[str, object], None]
 #: A small run that the two architectures have in common.
@@ -28,8 +28,8 @@ SMALL = {"rounds": 4, "clients_per_round": 4, "seed": 11}
 @pytest.mark.slow
 @pytest.mark.account("Receipts: a round of 50 functions at once")
 def test_fifty_clients_at_once_all_count_with_one_training_each(player: Player) -> None:
-    player.data(clients=MOST_CLIENTS, seed=2)
-    given = {"clients_per_round": MOST_CLIENTS, "max_concurrency": MOST_CLIENTS}
+    player.data(clients=MAX_CLIENTS, seed=2)
+    given = {"clients_per_round": MAX_CLIENTS, "max_concurrency": MAX_CLIENTS}
     assert player.play(run_id="fifty", rounds=1, **given).status == "SUCCEEDED"
     (round_,) = player.document("fifty").rounds
     assert (len(round_.updates), round_.refused) == (50, ())

@@ -136,7 +136,7 @@ def test_a_bad_update_is_refused_by_name_when_it_is_summed(player: Player) -> No
     cohort = json.loads(player.federation.runs.get(keys.cohort("poisoned", 1)))
     liar = cohort["clients"][0]
     base = weights.decode(player.federation.runs.get(cohort["base"]["key"]))
-    metadata = weights.update_metadata(
+    metadata = weights.make_update_metadata(
         run_id="poisoned",
         round_number=1,
         client=liar["client"],

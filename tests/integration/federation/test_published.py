@@ -17,7 +17,7 @@ from edgetrain.detection.pictures import resize
 from edgetrain.federated import weights
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.runtime.detector import Detector
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.int8_download import download_int8
 from edgetrain.sdk.models.registry import download_model, find_model

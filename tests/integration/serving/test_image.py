@@ -29,7 +29,7 @@ from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages
 from localcloud.tests.helpers.waiting import eventually
-from stacks.packaging.serving import build_serving, image_context
+from stacks.packaging.serving import build_image_context, build_serving
 from tests.helpers.cloud.served import LABEL_PERSON
 from tests.helpers.project import ROOT
 
@@ -51,7 +51,7 @@ class Image:
 @pytest.fixture(scope="module")
 def image(tmp_path_factory: pytest.TempPathFactory) -> Image:
     root = tmp_path_factory.mktemp("image")
-    context = image_context(root / "contexts")
+    context = build_image_context(root / "contexts")
     stage = stages((context / DOCKERFILE).read_text())[TARGET]
     (workdir,) = (root / instruction.text.lstrip("/") for instruction in stage if instruction.word == "WORKDIR")
     workdir.mkdir(parents=True)

@@ -45,7 +45,7 @@ def test_it_passes_its_self_test_and_finds_a_cup_and_a_spoon(model):
     assert {"cup", "spoon"} <= {detector.spec.labels[detection.label] for detection in found}
 
 
-def test_its_ap_on_cocos_validation_pictures(request):
+def test_its_ap_on_cocos_validation_images(request):
     datasets = os.environ.get("EDGETRAIN_DATASETS")
     if not datasets or not (folder := Path(datasets, "tiny_coco_dataset", "tiny_coco")).is_dir():
         pytest.skip("EDGETRAIN_DATASETS does not name a folder with a clone of lizhogn/tiny_coco_dataset")

@@ -29,7 +29,7 @@ def test_tasks_are_listed_without_their_libraries():
 
 
 def test_the_runtime_is_imported_without_litert():
-    assert loaded("import edgetrain.runtime.metrics.evaluation, edgetrain.runtime.program") == []
+    assert loaded("import edgetrain.runtime.metrics.evaluation, edgetrain.runtime.training_program") == []
 
 
 def test_the_trainers_parent_process_has_no_tensorflow():

@@ -22,7 +22,7 @@ from edgetrain.contracts import ClientPrivacy, ClientSettings, CountedUpdate, Ma
 from edgetrain.contracts.tickets import RoundsTaken
 from edgetrain.errors import RequestRefused, TransientError
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.formats import Int8
 from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.fleet.devices import DynamoDevices
@@ -493,7 +493,7 @@ def test_an_update_is_checked_in_the_rounds_format(cloud: Cloud) -> None:
     cloud.open(update_format="int8")
     first, second = (cloud.ask(who, features="int8").body for who in ("d-1", "d-2"))
     delta = weights.decode(encode([0.5, -0.25, 0.1, 0, 0.01], SPECS))
-    assert cloud.send("d-1", first, bytes(Int8().encode(delta, SPEC, assignment_of(first), 10))).counted
+    assert cloud.send("d-1", first, bytes(Int8().encode(delta, SPEC, make_assignment(first), 10))).counted
     assert refused(lambda: cloud.send("d-2", second, update_of(second))) == "update_names_differ"
 
 

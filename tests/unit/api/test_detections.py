@@ -12,7 +12,7 @@ from edgetrain.api.messages import Prediction
 from edgetrain.errors import ServiceBusy
 from tests.helpers.api.bad_requests import AS_JPEG, DETECTIONS, JSON, picture
 from tests.helpers.api.gateway import Answer, Api
-from tests.helpers.fakes.api import ROWS, FakePictures, detector
+from tests.helpers.fakes.api import ROWS, FakeImages, detector
 from tests.helpers.fakes.pictures import exif, file_of, gradient, jpeg, png
 
 
@@ -20,7 +20,7 @@ def detect(api: Api, body: bytes = jpeg(), query: str = "", **fields: str) -> An
     return api.ask("POST", f"{DETECTIONS}{query}", headers=JSON, body=picture(body, **fields))
 
 
-def test_detections_are_returned_best_first_with_version_and_picture_id(api: Api) -> None:
+def test_detections_are_returned_best_first_with_version_and_image_id(api: Api) -> None:
     answer = detect(api)
     assert answer.status == 200
     assert answer.json == [{"prediction": ROWS}]
@@ -45,7 +45,7 @@ def test_the_best_score_is_measured_for_its_task(api: Api) -> None:
     assert [(measure.task, measure.value) for measure in api.measures.take()] == [("objects", best), ("objects", 0)]
 
 
-def test_the_picture_is_kept_as_it_was_sent(api: Api) -> None:
+def test_the_image_is_kept_as_it_was_sent(api: Api) -> None:
     large = jpeg(3000, 2000, exif=exif(6))
     answer = detect(api, large, name="holiday.jpg")
     assert api.pictures.kept == {
@@ -79,7 +79,7 @@ def test_the_endpoint_sees_a_small_upright_jpeg(api: Api) -> None:
     assert abs(pixels[20, 500, 0] - pixels[660, 500, 0]) < 10
 
 
-def test_a_small_picture_goes_through_untouched(api: Api) -> None:
+def test_a_small_image_goes_through_untouched(api: Api) -> None:
     small = jpeg(400, 300)
     detect(api, small)
     assert api.endpoints.asked[0][1] == small
@@ -124,7 +124,7 @@ def test_a_name_that_is_no_task_does_not_become_a_metric(api: Api) -> None:
     assert not api.measures.take()
 
 
-def test_a_raw_body_is_the_picture(api: Api) -> None:
+def test_a_raw_body_is_the_image(api: Api) -> None:
     body = jpeg()
     assert api.ask("POST", DETECTIONS, headers=AS_JPEG, body=body).status == 200
     ((kept, _, name),) = api.pictures.kept.values()
@@ -143,8 +143,8 @@ def test_an_endpoint_without_an_answer_is_a_503_with_a_retry_time(api: Api, code
     assert "X-Picture-Id" not in answer.headers
 
 
-def test_a_picture_that_cannot_be_stored_is_not_looked_at(api: Api) -> None:
-    api.pictures = FakePictures(raises=ServiceBusy("no", code="storage_unavailable", retry_after=5))
+def test_an_image_that_cannot_be_stored_is_not_looked_at(api: Api) -> None:
+    api.pictures = FakeImages(raises=ServiceBusy("no", code="storage_unavailable", retry_after=5))
     answer = detect(api)
     assert (answer.status, answer.error, answer.headers["Retry-After"]) == (503, "storage_unavailable", "5")
     assert api.endpoints.asked == []

@@ -172,7 +172,7 @@ def test_a_device_of_an_earlier_version_names_no_purpose(cloud: Deployment):
     assert ask(cloud, "POST", "/device/reports", token, REPORT).status == 204
 
 
-def test_a_device_sends_the_picture_itself(cloud: Deployment):
+def test_a_device_sends_the_image_itself(cloud: Deployment):
     cloud.roll_out(1)
     enrolment, key = enrolled(cloud)
     token = new_token(key, enrolment.device, enrolment.audience, cloud.now)

@@ -37,7 +37,7 @@ from tests.helpers.fakes.api import FakeContext, detector
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
 from tests.helpers.fakes.devices import Deployment
-from tests.helpers.fakes.feedback import PICTURE, waiting_feedback
+from tests.helpers.fakes.feedback import IMAGE, waiting_feedback
 
 WITH_BODY = [key for key, operation in OPERATIONS.items() if "requestBody" in operation]
 
@@ -53,7 +53,7 @@ def routes() -> Iterator[dict[str, Route]]:
     people, devices = Api(), Deployment()
     people.versions.publish("objects", 1, {"model.tflite": b"model", "detector.json": detector("person", "cat")})
     feedback = GOLDEN["GET /feedback/{task}/{id}"]["pathParameters"]["id"]
-    people.feedback.store.add(waiting_feedback(feedback), PICTURE, media_type="image/jpeg")
+    people.feedback.store.add(waiting_feedback(feedback), IMAGE, media_type="image/jpeg")
     devices.roll_out(1)
     with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "ledger")

@@ -39,7 +39,7 @@ def test_a_correction_is_kept_and_waits(api: Api) -> None:
     assert api.feedback.data.content_types[row.picture_key] == "image/jpeg"
 
 
-def test_a_picture_that_was_looked_at_is_copied_before_it_expires(api: Api) -> None:
+def test_an_image_that_was_looked_at_is_copied_before_it_expires(api: Api) -> None:
     api.pictures = None
     body = png(30, 20)
     name = "0b0f1c52-5a0c-4a3c-9a53-0f2b7ad5c3f1"
@@ -60,7 +60,7 @@ def test_the_id_of_an_answer_is_one_that_is_taken(api: Api) -> None:
     assert send(api, file=None, picture=detected.headers["X-Picture-Id"]).status == 200
 
 
-def test_the_size_is_that_of_the_upright_picture(api: Api) -> None:
+def test_the_size_is_that_of_the_upright_image(api: Api) -> None:
     send(api, file=b64(jpeg(40, 30, exif=exif(6))))
     assert [(row.width, row.height) for row in kept(api)] == [(30, 40)]
 
@@ -146,7 +146,7 @@ def test_a_list_is_read_page_after_page(api: Api) -> None:
     assert set(seen) == paths
 
 
-def test_a_reviewer_sees_the_picture(api: Api) -> None:
+def test_a_reviewer_sees_the_image(api: Api) -> None:
     path = waiting(api, BOX)
     shown = FeedbackShown.model_validate_json(api.ask("GET", path, claims=REVIEWER).body)
     assert shown.url == f"https://data.example{path}.jpg?expires=900"

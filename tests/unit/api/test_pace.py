@@ -20,7 +20,7 @@ from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.api.rounds.pacing import Pace
 from edgetrain.errors import RequestRefused
-from edgetrain.fleet.pace import COUNTED_SECONDS, LEAST_RATE, MODELS, SAMPLE, UNKNOWN_TASK, Census
+from edgetrain.fleet.pace import COUNTED_SECONDS, MIN_RATE, MODELS, SAMPLE, UNKNOWN_TASK, Census
 from tests.helpers.api.contributing import BROWSER
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 from tests.helpers.fakes.stores import MemoryTickets
@@ -185,7 +185,7 @@ def test_too_many_earlier_devices_do_not_stop_the_others(fleet: Simulation) -> N
     fleet.start_run()
     fleet.add("device", 100, fleet.work, within=5)
     fleet.run(30)
-    assert fleet.pauses["device"] == 100 / LEAST_RATE
+    assert fleet.pauses["device"] == 100 / MIN_RATE
 
 
 def test_a_small_fleet_is_not_slowed_down(fleet: Simulation) -> None:

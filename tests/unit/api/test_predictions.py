@@ -79,7 +79,7 @@ def test_a_csv_file_that_api_gateway_has_damaged_is_refused_with_the_remedy(pump
     [(jpeg(), "image/jpg", "image/jpeg"), (png(), "application/octet-stream", "image/png")],
     ids=["JPEG", "PNG"],
 )
-def test_a_picture_and_a_detectors_thresholds_are_passed_on(api: Api, body: bytes, kind: str, passed_on: str) -> None:
+def test_an_image_and_a_detectors_thresholds_are_passed_on(api: Api, body: bytes, kind: str, passed_on: str) -> None:
     assert predict(api, body, kind, "task=objects&min_score=0.2&max_detections=3").status == 200
     assert api.endpoints.asked == [("objects", body, passed_on, 0.2, 3)]
 

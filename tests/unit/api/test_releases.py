@@ -8,7 +8,7 @@ from edgetrain import keys
 from edgetrain.api.http import Request
 from edgetrain.api.models.catalogue import Catalogue
 from edgetrain.api.models.list_model_versions import list_model_versions
-from edgetrain.central.serve_version import serve_version
+from edgetrain.central_steps.serve_version import serve_version
 from edgetrain.contracts import VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.contracts.quality import lineage_of

@@ -20,13 +20,13 @@ from edgetrain.api.routes.base import Function
 from edgetrain.lambda_entry import route_entry as entry
 from edgetrain.lambda_entry.stores import Stores
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.incoming_pictures import S3PictureStore
+from edgetrain.stores.central.incoming_pictures import S3ImageStore
 from tests.helpers.api.bad_requests import DETECTIONS, JSON, picture
 from tests.helpers.api.console import NAMES
 from tests.helpers.api.gateway import Api, event_of
 from tests.helpers.api.handlers import FOLDERS, served_by
 from tests.helpers.fakes.federation import PlayedRun
-from tests.helpers.fakes.feedback import PICTURE, waiting_feedback
+from tests.helpers.fakes.feedback import IMAGE, waiting_feedback
 from tests.helpers.fakes.pictures import jpeg
 from tests.helpers.project import ROOT
 
@@ -58,7 +58,7 @@ def test_every_route_has_its_golden_event_and_its_handler() -> None:
 def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     event = json.loads(path.read_text())
     if "id" in event.get("pathParameters", {}):
-        api.feedback.store.add(waiting_feedback(event["pathParameters"]["id"]), PICTURE, media_type="image/jpeg")
+        api.feedback.store.add(waiting_feedback(event["pathParameters"]["id"]), IMAGE, media_type="image/jpeg")
     if "run" in event.get("pathParameters", {}):
         arn = api.federation.executions.start(event["pathParameters"]["run"], '{"task": "digits"}')
         PlayedRun.begin(api.federation, str(arn), {"task": "digits"})
@@ -162,7 +162,7 @@ def test_the_environment_names_the_services() -> None:
     found = Stores({"ENDPOINTS": '{"objects": "endpoint-1"}'}).endpoints
     assert isinstance(found, SageMakerEndpoints)
     assert set(found.tasks) == {"objects"}
-    assert isinstance(Stores({"PICTURES_BUCKET": "b"}).pictures, S3PictureStore)
+    assert isinstance(Stores({"PICTURES_BUCKET": "b"}).pictures, S3ImageStore)
     assert Stores({}).pictures is None
     assert Stores({"MODELS_BUCKET": "m"}).models.bucket == "m"
 
@@ -176,7 +176,7 @@ def test_a_presigned_address_is_signed_whole_and_short_lived() -> None:
     assert "eu-central-1%2Fs3%2Faws4_request" in url
 
 
-def test_every_code_of_a_picture_has_its_status() -> None:
+def test_every_code_of_an_image_has_its_status() -> None:
     """`PictureInvalid` belongs to another package, but its codes must be in the API's table."""
     words = set(re.findall(r"\bpicture_\w+", errors.PictureInvalid.__doc__ or ""))
     assert words == {code for code in CODES if code.startswith("picture_")}

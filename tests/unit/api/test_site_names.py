@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import DeviceModel
-from edgetrain.contracts.records import RunPromotion
+from edgetrain.contracts.records import RunPromotion, VersionAccess
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
 from edgetrain.device.offers import checked_offer, checked_order
@@ -36,6 +36,8 @@ PUBLIC_SIGNATURE = keys.model_file("objects", 1, keys.PUBLIC_SIGNATURE_FILE)
 )
 def test_which_routes_name_the_sites(api: Api, claims: dict[str, str], sees: bool) -> None:
     manifest = api.versions.publish("objects", 1, {"model.tflite": b"m", "detector.json": detector("cat")}, LINEAGE)
+    opened = VersionAccess(is_open=True, decided_at="2026-01-01")
+    api.versions.put(keys.model_file("objects", 1, keys.ACCESS_FILE), opened.model_dump_json().encode())
     arn = api.federation.executions.start("monday", '{"task": "digits"}')
     PlayedRun.begin(api.federation, str(arn), {"task": "digits"})
     promotion = RunPromotion(is_promoted=True, why="it is the first", audience=describe_api_audience(manifest))

@@ -65,8 +65,8 @@ def test_personalised_rows_show_the_own_models_and_are_plotted(
         keep(Store(tmp_path), writers.trials_of(row)[0], figures if row == "ditto" else {"accuracy": [0.8] * 100})
     assert main(["writers", "--kept", "--out", str(tmp_path)]) == 0
     assert "| ditto, own models | 60.0 (1 of 3 seeds) | 70.0 (1 of 3 seeds) | never |" in capsys.readouterr().out
-    with Image.open(tmp_path / PLOT) as picture:
-        assert picture.format == "PNG"
+    with Image.open(tmp_path / PLOT) as image:
+        assert image.format == "PNG"
 
 
 def test_a_part_without_its_data_is_skipped(

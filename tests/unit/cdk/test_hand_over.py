@@ -81,10 +81,10 @@ def test_histories_are_as_long_as_is_reckoned_with(bench: Bench, tiles: int, dev
     """`edgetrain.federated.hand_over` uses these numbers to calculate the rounds in an execution."""
     Rounds(bench, rounds=7, share=3, tiles=tiles, devices=devices)
     outcome = play(bench)
-    of_round = hand_over.EVENTS_OF_ROUND + hand_over.EVENTS_OF_TILE * tiles
+    of_round = hand_over.EVENTS_PER_ROUND + hand_over.EVENTS_PER_TILE * tiles
     if devices:  # here, the response arrives before the function returns, so there is no `TaskSubmitted`
-        of_round += hand_over.EVENTS_OF_DEVICES - 1
-    assert len(outcome.events) == hand_over.EVENTS_ONCE + 3 * of_round + 2 * hand_over.EVENTS_OF_HAND_OVER
+        of_round += hand_over.EVENTS_PER_DEVICE_WAIT - 1
+    assert len(outcome.events) == hand_over.EVENTS_PER_RUN + 3 * of_round + 2 * hand_over.EVENTS_PER_HAND_OVER
     whole, _ = others(bench, outcome)
     assert (
         len(whole.events) == 11 + 3 * of_round
@@ -106,8 +106,8 @@ def test_histories_are_as_long_as_is_reckoned_with(bench: Bench, tiles: int, dev
 )
 def test_rounds_of_many_tiles_are_handed_over_sooner(given: dict[str, Any], share: int) -> None:
     run_input = RunInput(task="toy", **given)
-    hand_over.check_length(run_input)
-    assert hand_over.rounds_per_execution(run_input) == share
+    hand_over.check_history_length(run_input)
+    assert hand_over.count_rounds_per_execution(run_input) == share
     assert [number for number in range(1, 4 * share) if hand_over.hands_over_after(run_input, number)] == [
         share,
         2 * share,
@@ -125,11 +125,11 @@ def test_rounds_of_many_tiles_are_handed_over_sooner(given: dict[str, Any], shar
 )
 def test_a_run_too_long_for_its_first_history_is_refused(given: dict[str, Any], events: int) -> None:
     with pytest.raises(ValueError, match=rf"would have {events} events \(.*\): expected at most 12500"):
-        hand_over.check_length(RunInput(task="toy", **given))
+        hand_over.check_history_length(RunInput(task="toy", **given))
 
 
 def test_the_longest_run_of_usual_rounds_is_taken() -> None:
-    hand_over.check_length(RunInput(task="toy", rounds=10_000, clients_per_round=1_000))
+    hand_over.check_history_length(RunInput(task="toy", rounds=10_000, clients_per_round=1_000))
 
 
 @pytest.mark.slow

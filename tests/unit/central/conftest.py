@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from edgetrain import keys
-from edgetrain.central.start_training import Platform, start_training
+from edgetrain.central_steps.start_training import Platform, start_training
 from edgetrain.contracts import StartedTraining, StartTrainingRequest
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores

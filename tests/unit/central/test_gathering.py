@@ -37,7 +37,7 @@ def accept(central, number, objects=((3, 0.1, 0.2, 0.5, 0.6),), body=None, at="2
         Feedback(
             id=feedback_id,
             task="detection",
-            picture_key=keys.feedback_picture("detection", feedback_id, "jpg"),
+            picture_key=keys.feedback_image("detection", feedback_id, "jpg"),
             sha256=hashlib.sha256(body).hexdigest(),
             width=192,
             height=192,
@@ -75,10 +75,10 @@ def test_what_was_accepted_is_trained_on(detection, tmp_path):
     added = [image for image in document["images"] if "feedback" in image]
     assert [image["feedback"] for image in added] == ["f0", "f1", "f2"]
     uri = started.job["InputDataConfig"][0]["DataSource"]["S3DataSource"]["S3Uri"]
-    _, annotations, *pictures = json.loads(detection.stores.data.get(uri.removeprefix("s3://d/")))
+    _, annotations, *images = json.loads(detection.stores.data.get(uri.removeprefix("s3://d/")))
     assert f"datasets/detection/{annotations}" == after.pictures.train.key
     # The whole data set can be read as COCO.
-    for name in pictures:
+    for name in images:
         file = tmp_path / name
         file.parent.mkdir(exist_ok=True)
         file.write_bytes(detection.stores.data.get(f"datasets/detection/{name}"))
@@ -126,7 +126,7 @@ def test_of_two_decisions_the_later_one_counts_and_nothing_is_nothing(detection)
     assert not [annotation for annotation in document["annotations"] if annotation["image_id"] == image["id"]]
 
 
-def test_a_picture_of_the_data_is_corrected_and_unknown_classes_are_left_out(detection):
+def test_an_image_of_the_data_is_corrected_and_unknown_classes_are_left_out(detection):
     known = trained_on(detection)["images"][0]
     body = detection.stores.data.get(f"datasets/detection/pictures/{known['file_name']}")
     accept(detection, 0, body=body, objects=((10, 0.1, 0.1, 0.2, 0.2), (1, 0.5, 0.5, 0.9, 0.9)))
@@ -139,6 +139,6 @@ def test_a_picture_of_the_data_is_corrected_and_unknown_classes_are_left_out(det
     ] == [2]
 
 
-def test_classifiers_have_no_pictures_for_feedback(central):
+def test_classifiers_have_no_images_for_feedback(central):
     with pytest.raises(InvalidRunInput, match="task 'digits' has no image data"):
         central.start(min_feedback=1)

@@ -44,7 +44,7 @@ def test_a_job_trains_on_all_clients_data(central):
 
 
 @pytest.mark.slow
-def test_a_detectors_job_trains_on_pictures_as_they_came(central):
+def test_a_detectors_job_trains_on_images_as_they_came(central):
     task = get_task("detection")
     federation = memory_federation()
     index = import_clients(federation, task, PictureSource(task, GeneratedScenes(20, 0), HoldOut()))

@@ -9,7 +9,7 @@ from edgetrain import keys
 from edgetrain.contracts import AT_SITES, Availability, CheckIn, DeviceRow, RunRecord
 from edgetrain.errors import DataNotFound, InvalidRunInput, NotDeployed, PermanentError, QuorumNotReached, UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.rounds.participants.base import Collected
+from edgetrain.rounds.participants.base import CollectedUpdates
 from edgetrain.rounds.participants.devices import Devices
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import plan
@@ -96,7 +96,7 @@ def test_a_round_that_nobody_came_to_says_so(world: Federation) -> None:
     ):
         world.seal()
     devices = Devices(world.record(keys.run_record(RUN), RunRecord))
-    assert devices.absence(Collected((), tickets=3)).startswith(
+    assert devices.describe_absence(CollectedUpdates((), tickets=3)).startswith(
         "3 of the 3 devices and browsers that came sent no update"
     )
 

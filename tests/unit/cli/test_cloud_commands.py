@@ -201,6 +201,10 @@ def test_status_of_an_embedded_cloud(edgetrain_, cloud, tmp_path):
         endpoint="http://127.0.0.1:4566",
         data_dir=str(tmp_path / "cloud"),
         stacks=STACKS,
+        not_deployed={
+            "central training": "npx cdk deploy EdgetrainCentral",
+            "alarms and a dashboard": "npx cdk deploy EdgetrainObservability",
+        },
     )
     plain = edgetrain_("status").stdout
     assert "CREATE_COMPLETE" in plain

@@ -84,7 +84,7 @@ def test_the_table(document) -> None:
 
 
 @pytest.mark.slow
-def test_the_picture_is_the_same_bytes_twice(document, tmp_path) -> None:
+def test_the_image_is_the_same_bytes_twice(document, tmp_path) -> None:
     drawn = [[path.read_bytes() for path in draw_comparison(document, tmp_path)] for _ in range(2)]
     assert drawn[0] == drawn[1]
     png, svg = drawn[0]

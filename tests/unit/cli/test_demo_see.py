@@ -152,10 +152,10 @@ def test_photographs_are_jpeg_files_of_even_sides():
     assert (first.media_type, first.width % 2, first.height % 2) == ("image/jpeg", 0, 0)
 
 
-def test_the_camera_shows_the_picture():
-    picture = Image.new("RGB", (8, 6), "white")
+def test_the_camera_shows_the_image():
+    image = Image.new("RGB", (8, 6), "white")
     body = io.BytesIO()
-    picture.save(body, "JPEG")
+    image.save(body, "JPEG")
     header, _, film = _film(body.getvalue()).partition(b"\n")
     assert header.split()[:4] == [b"YUV4MPEG2", b"W8", b"H6", b"F5:1"]
     assert film == 2 * (b"FRAME\n" + b"\xeb" * 48 + b"\x80" * 24)  # white in a film

@@ -148,7 +148,7 @@ BOXES = [(0, 0, 1, 1), (0.9, 0.9, 1, 1), (0.9, 0, 1, 0.01), (0.4, 0.4, 0.6, 0.6)
 
 @pytest.mark.parametrize("size", [(300, 400), (1, 1), (40, 2000)])
 @pytest.mark.parametrize("box", BOXES)
-def test_any_box_on_any_picture(box, size):
+def test_any_box_on_any_image(box, size):
     ground = np.full((*size, 3), 90, np.uint8)
     drawn = np.asarray(drawing.draw(ground, [detected(0, *box)]))
     assert drawn.shape == ground.shape

@@ -19,7 +19,7 @@ from edgetrain.device import starting
 from edgetrain.device.keeping import KeepOptions
 from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DataFileInvalid
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.support.cores import usable_cores
@@ -34,7 +34,7 @@ from tests.helpers.fakes.rounds import refusal
 __all__ = ["cloud"]  # fixtures
 
 
-def test_from_a_code_to_a_picture(edgetrain_, cloud, tmp_path):
+def test_from_a_code_to_an_image(edgetrain_, cloud, tmp_path):
     assert "edgetrain devices enrol NAME" in edgetrain_("devices", "list").stderr
     line = edgetrain_("devices", "enrol", "porch").stdout.split()
     assert line[:5] == ["edgetrain", "device", "enrol", "--api", API]
@@ -70,7 +70,7 @@ def test_the_exit_code_says_that_nothing_was_answered(edgetrain_, cloud, tmp_pat
         assert "none of the input was answered" in ran.stderr
 
 
-def test_doubtful_pictures_are_kept_and_only_sent_on_request(edgetrain_, cloud, tmp_path, monkeypatch):
+def test_doubtful_images_are_kept_and_only_sent_on_request(edgetrain_, cloud, tmp_path, monkeypatch):
     edgetrain_("device", "enrol", "--api", API, "--code", cloud.code())
     words = ("device", "run", "--once", "--camera", str(tmp_path / "a.jpg"), "--keep", str(tmp_path / "kept"))
     (tmp_path / "a.jpg").write_bytes(jpeg())
@@ -94,7 +94,7 @@ def test_a_classifiers_doubtful_images_are_kept_under_its_answer(edgetrain_, clo
     spec = spec_for((1, 1, 3), ("red", "green"))
     version = write_version(tmp_path / "version", spec, [[0.02, 0], [0, 0.02], [0, 0]])
     files = {file.name: file.read_bytes() for file in version.iterdir()}
-    files[keys.SELF_TEST_FILE] = self_test_of(files[keys.MODEL_FILE], spec)
+    files[keys.SELF_TEST_FILE] = make_self_test(files[keys.MODEL_FILE], spec)
     cloud.rollouts.roll_out(cloud.versions.publish("pumps", 1, files), 100)
     edgetrain_("device", "enrol", "--api", API, "--code", cloud.code())
     (tmp_path / "in").mkdir()

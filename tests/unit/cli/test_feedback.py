@@ -117,7 +117,7 @@ def test_boxes_that_cannot_be(edgetrain_, store, boxes, message):
     assert store.get("objects", "a").status == "PENDING"
 
 
-def test_boxes_are_of_one_picture(edgetrain_, store):
+def test_boxes_are_of_one_image(edgetrain_, store):
     outcome = edgetrain_("feedback", "accept", "a", "b", "--boxes", "boxes.json")
     assert (outcome.code, "expected one ID, not 2" in outcome.sentence) == (2, True)
 

@@ -36,7 +36,7 @@ def publish(models, files=None, task="squares", **lineage):
 
 def with_splits(folder):
     for name, numbers in (("train", range(1, 13)), ("test", range(20, 26))):
-        squares.write_pictures(folder / name, numbers, folder / f"{name}.json")
+        squares.write_images(folder / name, numbers, folder / f"{name}.json")
     return folder
 
 
@@ -53,14 +53,14 @@ def index(federation, tmp_path):
     )
 
 
-def test_it_is_calibrated_on_training_pictures_and_measured_on_the_test_set(edgetrain_, federation, index, monkeypatch):
+def test_it_is_calibrated_on_training_images_and_measured_on_the_test_set(edgetrain_, federation, index, monkeypatch):
     publish(federation.models, dataset_id=index.dataset_id)
     seen, convert = [], int8_download.to_int8
     monkeypatch.setattr(int8_download, "to_int8", lambda network, x: convert(network, seen.extend(x) or x))
     monkeypatch.setattr(int8_pictures, "CALIBRATION", 8)
     done = DownloadDocument.model_validate(edgetrain_(*WORDS, "--json").document)
     training = {squares.picture(number)[0].tobytes() for number in range(1, 13)}
-    assert len({picture.tobytes() for picture in seen} & training) == done.int8.calibration_pictures == 8
+    assert len({image.tobytes() for image in seen} & training) == done.int8.calibration_pictures == 8
     assert (done.int8.test_pictures, done.int8.metrics["ap50"], done.int8.float_metrics["ap50"]) == (6, 1, 1)
     assert keys.LICENSE_FILE in {entry.name for entry in done.files}
     printed = edgetrain_(*WORDS)
@@ -81,11 +81,11 @@ def test_the_current_data_replace_those_that_are_gone(edgetrain_, federation, in
     ("write", "counts"),
     [
         (with_splits, (12, 6)),
-        (lambda folder: squares.write_pictures(folder, range(1, 10), folder / "annotations.json"), (5, 4)),
-        (lambda folder: squares.write_pictures(folder, range(1, 4)), (3, 0)),
+        (lambda folder: squares.write_images(folder, range(1, 10), folder / "annotations.json"), (5, 4)),
+        (lambda folder: squares.write_images(folder, range(1, 4)), (3, 0)),
     ],
 )
-def test_pictures_that_are_not_in_the_cloud(edgetrain_, federation, tmp_path, write, counts):
+def test_images_that_are_not_in_the_cloud(edgetrain_, federation, tmp_path, write, counts):
     publish(federation.models, dataset_id="at-sites")
     assert "the cloud has no images of version 1 of task squares" in edgetrain_(*WORDS).sentence
     assert not (tmp_path / "models").exists()

@@ -158,7 +158,7 @@ def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
 
 
 @pytest.mark.tensorflow
-def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkeypatch):
+def test_folders_of_images_get_a_task(edgetrain_, federation, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for client, label in product(("north", "south"), ("oak", "birch")):
         place = Path("leaves", client, label)

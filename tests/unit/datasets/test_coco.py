@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.pictures import PictureSource
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import DataFileInvalid
 from edgetrain.sdk.data.options import DataOptions
@@ -99,11 +99,11 @@ SAME = {
 
 
 @pytest.mark.parametrize("how", SAME)
-def test_the_same_things_are_in_the_pictures(tmp_path, how):
+def test_the_same_things_are_in_the_images(tmp_path, how):
     collection = CocoFolder(*write(tmp_path, SAME[how]))
     assert things(collection) == THINGS
     assert (collection.labels[:2], collection.clients()) == (("person", "dog"), ["door", "gate"])
-    assert {picture.where.split()[0]: (picture.width, picture.height) for picture in collection} == {
+    assert {image.where.split()[0]: (image.width, image.height) for image in collection} == {
         str(tmp_path / name): size for name, size in SIZES.items()
     }
 
@@ -279,7 +279,7 @@ def test_another_folder_is_proposed(tmp_path):
         CocoFolder(file, folder)
 
 
-def test_pictures_without_any_box_are_refused(tmp_path):
+def test_images_without_any_box_are_refused(tmp_path):
     file, folder = write(tmp_path)
     for name in ("door/a.jpg", "gate/c.jpg", "gate/d.jpg"):
         (folder / name).unlink()
@@ -298,7 +298,7 @@ def test_pictures_without_any_box_are_refused(tmp_path):
         (b"", "the image is empty: expected a JPEG or PNG file"),
     ],
 )
-def test_a_bad_picture_is_left_out(tmp_path, body, reason):
+def test_a_bad_image_is_left_out(tmp_path, body, reason):
     file, folder = write(tmp_path)
     (folder / "door/a.jpg").write_bytes(body)
     collection = CocoFolder(file, folder)
@@ -306,7 +306,7 @@ def test_a_bad_picture_is_left_out(tmp_path, body, reason):
     assert f"Skipped images that cannot be read: 1 (door/a.jpg: {reason})" in collection.notes
 
 
-def test_nothing_but_bad_pictures_is_refused(tmp_path):
+def test_nothing_but_bad_images_is_refused(tmp_path):
     file, folder = write(tmp_path)
     for name in SIZES:
         (folder / name).write_bytes(b"<html>not found</html>")
@@ -323,14 +323,14 @@ def test_a_photograph_of_any_size_is_scaled_with_its_boxes(tmp_path):
     )
     (folder / "door/a.jpg").write_bytes(jpeg(8000, 4000))
     collection = CocoFolder(file, folder)
-    picture = next(picture for picture in collection if picture.name == "door/a.jpg")
-    assert (picture.width, picture.height) == (limits.DETECTION_SIDE, limits.DETECTION_SIDE // 2)
-    assert read_picture(picture.read()).rgb.shape == (512, 1024, 3)
+    image = next(image for image in collection if image.name == "door/a.jpg")
+    assert (image.width, image.height) == (limits.DETECTION_SIDE, limits.DETECTION_SIDE // 2)
+    assert read_picture(image.read()).rgb.shape == (512, 1024, 3)
     assert things(collection)["a.jpg"][0] == ("dog", [256, 128, 512, 256], False)
     assert "Scaled large images to 1,024 pixels: 1 (door/a.jpg)" in collection.notes
 
 
-def test_a_picture_that_was_scaled_since_keeps_its_boxes_in_place(tmp_path):
+def test_an_image_that_was_scaled_since_keeps_its_boxes_in_place(tmp_path):
     file, folder = write(tmp_path)
     (folder / "door/a.jpg").write_bytes(jpeg(200, 100))
     assert things(CocoFolder(file, folder))["a.jpg"][0] == ("dog", [50, 25, 100, 50], False)
@@ -353,7 +353,7 @@ TURNED = {
 
 
 @pytest.mark.parametrize("how", TURNED)
-def test_boxes_are_correct_in_a_picture_that_exif_rotates(tmp_path, how):
+def test_boxes_are_correct_in_an_image_that_exif_rotates(tmp_path, how):
     size, box, info = TURNED[how]
     file, folder = write(
         tmp_path, both(one("images", 0, **size), one("annotations", 0, **box), lambda found: found.update(info=info))
@@ -362,7 +362,7 @@ def test_boxes_are_correct_in_a_picture_that_exif_rotates(tmp_path, how):
     assert things(CocoFolder(file, folder))["a.jpg"][0] == UPRIGHT
 
 
-def test_a_program_that_turns_no_picture_turns_none_upside_down(tmp_path):
+def test_a_program_that_turns_no_image_turns_none_upside_down(tmp_path):
     file, folder = write(tmp_path)
     (folder / "door/b.jpg").write_bytes(jpeg(400, 200, exif=exif(8)))
     (folder / "gate/d.jpg").write_bytes(jpeg(300, 300, exif=exif(3)))
@@ -377,12 +377,12 @@ def test_a_number_of_clients_wins_over_cameras_and_folders(tmp_path):
     assert CocoFolder(file, folder).clients() == ["door", "gate", "porch"]
     assert CocoFolder(file, folder, clients=2).clients() == ["client-000", "client-001"]
     first, again = (CocoFolder(file, folder, clients=2) for _ in range(2))
-    assert [picture.client for picture in first] == [picture.client for picture in again]
+    assert [image.client for image in first] == [image.client for image in again]
     with pytest.raises(DataFileInvalid, match="3 clients are too many for 4 images: expected at least two"):
         CocoFolder(file, folder, clients=3)
 
 
-def test_a_folder_that_all_pictures_share_is_no_client(tmp_path):
+def test_a_folder_that_all_images_share_is_no_client(tmp_path):
     def renamed(found):
         found["images"] = [image | {"file_name": f"images/{image['id']}.jpg"} for image in found["images"]]
 
@@ -410,15 +410,15 @@ def test_clients_are_called_after_folders_of_any_name(tmp_path):
     assert any(note.endswith("東京 is client-130016b259") for note in collection.notes)
 
 
-def test_too_many_pictures_of_a_client_are_refused_before_any_is_read(tmp_path, monkeypatch):
+def test_too_many_images_of_a_client_are_refused_before_any_is_read(tmp_path, monkeypatch):
     monkeypatch.setattr(
         "edgetrain.datasets.boxes.annotated_folder.read_header", partial(pytest.fail, "an image is read")
     )
     with pytest.raises(
         DataFileInvalid, match="client door has 2 images: expected at most 1; split them with --clients 4 or more"
     ):
-        CocoFolder(*write(tmp_path), most_pictures=1)
-    assert MOST_EXAMPLES == 10_000
+        CocoFolder(*write(tmp_path), most_images=1)
+    assert MAX_EXAMPLES == 10_000
 
 
 # --- a task's classes

@@ -89,7 +89,7 @@ def test_a_folder_is_one_client_of_an_import(tmp_path, name):
     assert "Folders that are clients, with all files below them: south/" in source.notes
 
 
-def test_without_a_task_tables_next_to_pictures_are_an_index_or_refused(tmp_path):
+def test_without_a_task_tables_next_to_images_are_an_index_or_refused(tmp_path):
     classes(tmp_path)
     assert open_folder(tmp_path).format() == "images"
     (tmp_path / "index.csv").write_text("a,label\n1,bus\n")

@@ -6,10 +6,10 @@ from PIL import Image
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.boxes.coco_file import Image as Entry
-from edgetrain.datasets.boxes.coco_layout import folder_of_pictures
+from edgetrain.datasets.boxes.coco_layout import folder_of_images
 from edgetrain.datasets.boxes.label_files import TextFiles
 from edgetrain.datasets.boxes.voc_file import read_voc
-from edgetrain.datasets.boxes.voc_layout import pictures_of
+from edgetrain.datasets.boxes.voc_layout import images_of
 from edgetrain.datasets.boxes.yolo import YoloFolder
 from edgetrain.datasets.images.class_folders import ClassFolders
 from edgetrain.datasets.images.survey import survey_images
@@ -39,10 +39,10 @@ def test_a_rotated_box_of_cvat_becomes_the_box_around_it(tmp_path):
 
 
 @pytest.mark.parametrize("subset", ["default", "Day 2"])
-def test_cvat_has_the_pictures_in_the_folder_of_their_subset(tmp_path, subset):
+def test_cvat_has_the_images_in_the_folder_of_their_subset(tmp_path, subset):
     file = f"annotations/instances_{subset}.json"
     write_files(tmp_path, {file: "{}", f"images/{subset}/a.jpg": None, "images/another/a.jpg": None})
-    found = folder_of_pictures(tmp_path / file, Split.TRAINING, [Entry(1, "a.jpg", 0, 0, "")], tmp_path)
+    found = folder_of_images(tmp_path / file, Split.TRAINING, [Entry(1, "a.jpg", 0, 0, "")], tmp_path)
     assert found == tmp_path / "images" / subset
 
 
@@ -57,7 +57,7 @@ def test_a_polygon_along_the_edges_is_no_pose(tmp_path):
     assert len(things(YoloFolder(write_files(tmp_path, files)))["a.jpg"]) == 1
 
 
-def test_a_text_with_the_name_of_a_picture_is_its_label_file(tmp_path):
+def test_a_text_with_the_name_of_an_image_is_its_label_file(tmp_path):
     files = {"license_plate_3.jpg": None, "license_plate_3.txt": YOLO, "LICENSE.txt": "Free"}
     collection = YoloFolder(write_files(tmp_path, CLASSES | files))
     assert (things(collection), collection.notes) == ({"license_plate_3.jpg": [DOG]}, [])
@@ -71,8 +71,8 @@ def test_a_folder_about_masks_may_have_photographs(tmp_path):
         "xml/c.xml": "all/c.jpg",
     }
     files = [tmp_path / name for name in (*pairs.values(), "masks/c.png")]
-    found = pictures_of({tmp_path / name: "" for name in pairs}, files, TextFiles(tmp_path, None, ()))
-    assert found == {tmp_path / file: tmp_path / picture for file, picture in pairs.items()}
+    found = images_of({tmp_path / name: "" for name in pairs}, files, TextFiles(tmp_path, None, ()))
+    assert found == {tmp_path / file: tmp_path / image for file, image in pairs.items()}
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_a_folder_about_masks_may_have_photographs(tmp_path):
         ("png", np.uint8, (3, 9), (3, 9), "1 / 255"),
     ],
 )
-def test_deep_pictures_keep_their_range_and_the_model_scales_them(tmp_path, ending, kind, stored, given, scaling):
+def test_deep_images_keep_their_range_and_the_model_scales_them(tmp_path, ending, kind, stored, given, scaling):
     paths = [tmp_path / label / f"a.{ending}" for label in ("dark", "light")]
     for path, level in zip(paths, stored, strict=True):
         path.parent.mkdir()
@@ -116,7 +116,7 @@ def test_a_folder_is_a_split_only_if_its_siblings_show_it(siblings, splits):
 
 
 @pytest.mark.parametrize("folder", ["train_station", "train", "test_tube"])
-def test_a_word_in_the_name_of_a_camera_loses_no_picture(tmp_path, folder):
+def test_a_word_in_the_name_of_a_camera_loses_no_image(tmp_path, folder):
     files = {f"{folder}/a.jpg": None, f"{folder}/a.txt": YOLO, "harbour/b.jpg": None, "harbour/b.txt": YOLO}
     found = YoloFolder(write_files(tmp_path, CLASSES | files))
     assert len(things(found)) == 2

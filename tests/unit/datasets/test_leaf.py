@@ -68,7 +68,7 @@ def _as_floats(document):
         data["y"] = [float(label) for label in data["y"]]
 
 
-def _as_pictures(document):
+def _as_images(document):
     for data in document["user_data"].values():
         data["x"] = np.reshape(data["x"], (-1, 28, 28)).tolist()
         data["y"] = [[label] for label in data["y"]]
@@ -78,7 +78,7 @@ def _as_quoted_numbers(document):
     document["num_samples"] = [str(count) for count in document["num_samples"]]
 
 
-@pytest.mark.parametrize("change", [_as_text, _as_floats, _as_pictures, _as_quoted_numbers])
+@pytest.mark.parametrize("change", [_as_text, _as_floats, _as_images, _as_quoted_numbers])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_other_ways_to_write_the_same(tmp_path, change, encoding):
     folder = leaf.write_folder(tmp_path, [{"f1": 2, "f2": 3}])

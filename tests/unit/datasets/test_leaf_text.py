@@ -95,7 +95,7 @@ def test_long_names_are_shortened_and_stay_apart(tmp_path):
     assert {len(name) for name in names} == {64}
 
 
-def test_a_role_may_have_more_samples_than_a_writer_has_pictures(tmp_path):
+def test_a_role_may_have_more_samples_than_a_writer_has_images(tmp_path):
     parts = list(write(tmp_path, document({"HAMLET": "To be, " * 1_500})))
     assert len(parts[0].y) == 10_500
 

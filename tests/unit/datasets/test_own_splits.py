@@ -45,11 +45,11 @@ def test_the_splits_are_found(tmp_path, how):
     assert splits(collection) == ALL
     assert things(collection) == {f"{stem}.jpg": [DOG] for stem in "abcd"}
     assert (collection.has_validation, collection.most_objects) == (True, 1)
-    assert len({picture.id for picture in collection}) == len({picture.boxes[0].id for picture in collection}) == 4
+    assert len({image.id for image in collection}) == len({image.boxes[0].id for image in collection}) == 4
     assert "Images in the data's own splits: training 2, validation 1, test 1" in collection.notes
 
 
-def test_the_pictures_may_be_elsewhere(tmp_path):
+def test_the_images_may_be_elsewhere(tmp_path):
     write_files(tmp_path, layout("labels/{}.json", "photos/{}"))
     assert splits(CocoFolder(tmp_path / "labels", tmp_path / "photos")) == ALL
 
@@ -130,8 +130,8 @@ def two_splits(folder, train, test):
 
 def by_client(collection):
     return [
-        (client, "".join(picture.name[-5] for picture in group))
-        for client, group in groupby(collection, lambda picture: picture.client)
+        (client, "".join(image.name[-5] for image in group))
+        for client, group in groupby(collection, lambda image: image.client)
     ]
 
 
@@ -144,12 +144,12 @@ def test_every_split_is_spread_over_the_clients(tmp_path):
         CocoFolder(folder, clients=7)
 
 
-def test_a_camera_keeps_its_test_pictures(tmp_path):
+def test_a_camera_keeps_its_test_images(tmp_path):
     folder = two_splits(tmp_path, ["door/a.jpg", "gate/b.jpg"], ["gate/c.jpg", "gate/d.jpg"])
     assert by_client(CocoFolder(folder)) == [("door", "a"), ("gate", "bcd")]
 
 
-def test_no_client_has_only_test_pictures(tmp_path):
+def test_no_client_has_only_test_images(tmp_path):
     folder = two_splits(tmp_path, ["door/a.jpg", "gate/b.jpg"], ["door/c.jpg", "roof/d.jpg"])
     collection = CocoFolder(folder)
     assert collection.clients() == ["door", "gate"]

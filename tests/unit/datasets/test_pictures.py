@@ -88,7 +88,7 @@ def test_each_camera_is_a_client(coco):
     np.testing.assert_allclose(gate[1, 0], [0, 0, 0, 1, 1, 0], err_msg="half a pixel outside is cut off")
 
 
-def test_pictures_without_a_camera_are_spread_over_clients(coco):
+def test_images_without_a_camera_are_spread_over_clients(coco):
     def forget(document):
         for image in document["images"][2:]:
             del image["camera"]
@@ -97,7 +97,7 @@ def test_pictures_without_a_camera_are_spread_over_clients(coco):
     assert collection.clients() == ["client-000", "door"], "two images are enough for one client"
 
 
-def test_a_picture_that_cannot_be_decoded_is_named(coco):
+def test_an_image_that_cannot_be_decoded_is_named(coco):
     """Only its header was checked before."""
     file, folder = coco()
     header = struct.pack(">IIBBBBB", 40, 20, 8, 2, 0, 0, 0)
@@ -126,17 +126,17 @@ def test_of_many_objects_the_largest_stay(coco):
     np.testing.assert_allclose(door.y[1, :, 3], [(20 - i) / 40 for i in range(16)], rtol=1e-6)
 
 
-def test_classifiers_take_no_pictures_with_boxes(coco):
+def test_classifiers_take_no_images_with_boxes(coco):
     with pytest.raises(UsageError, match="task digits is not a detector"):
         PictureSource(get_task("digits"), CocoFolder(*coco()), HALF)
 
 
-def test_an_import_keeps_pictures_once_and_as_coco(coco):
+def test_an_import_keeps_images_once_and_as_coco(coco):
     federation = memory_federation()
     task = DETECTION.with_labels(("person", "dog"))
     index = import_clients(federation, task, PictureSource(task, CocoFolder(*coco()), HALF))
     assert index.labels == ("person", "dog")
-    stored = list(federation.data.keys(keys.pictures_prefix("detection")))
+    stored = list(federation.data.keys(keys.images_prefix("detection")))
     assert len(stored) == 4
     files = {part: json.loads(federation.data.get(getattr(index.pictures, part).key)) for part in ("train", "test")}
     names = {image["original_name"] for file in files.values() for image in file["images"]}
@@ -154,7 +154,7 @@ def test_an_import_keeps_pictures_once_and_as_coco(coco):
     assert tensors["x"].dtype == np.uint8
 
 
-def test_pictures_with_the_same_content_stay_two(coco, tmp_path):
+def test_images_with_the_same_content_stay_two(coco, tmp_path):
     """They are stored once, and training reads them from there."""
     file, folder = coco()
     for name, other in (("door/a.jpg", "door/b.jpg"), ("c.jpg", "d.jpg")):
@@ -165,7 +165,7 @@ def test_pictures_with_the_same_content_stay_two(coco, tmp_path):
     for part in (index.pictures.train, index.pictures.test):
         (tmp_path / "stored").mkdir(exist_ok=True)
         (tmp_path / "stored" / part.name).write_bytes(federation.data.get(part.key))
-    for key in federation.data.keys(keys.pictures_prefix("detection")):
+    for key in federation.data.keys(keys.images_prefix("detection")):
         (tmp_path / "stored" / key.rsplit("/", 1)[-1]).write_bytes(federation.data.get(key))
     read = [CocoFolder(path, path.parent) for path in sorted((tmp_path / "stored").glob("*.json"))]
     assert sum(len(list(collection)) for collection in read) == 4
@@ -174,10 +174,10 @@ def test_pictures_with_the_same_content_stay_two(coco, tmp_path):
 @pytest.mark.slow
 def test_scenes_depend_only_on_their_number():
     few, many = GeneratedScenes(40, seed=3), GeneratedScenes(60, seed=3)
-    body = {picture.name: (picture.read(), picture.boxes) for picture in many}
+    body = {image.name: (image.read(), image.boxes) for image in many}
     assert len(body) == 60
-    for picture in few:
-        assert body[picture.name] == (picture.read(), picture.boxes)
+    for image in few:
+        assert body[image.name] == (image.read(), image.boxes)
     assert draw_scene(3, 0, 1, held_out=True) != draw_scene(4, 0, 1, held_out=True)
 
 

@@ -65,6 +65,6 @@ def test_refused(checkout):
 @pytest.mark.skipif(not os.environ.get(public.VARIABLE), reason=f"{public.VARIABLE} does not name a folder with BCCD")
 def test_the_real_files_have_their_published_splits():
     parts = list(source())
-    for held_out, pictures, boxes in ((False, 292, 3941), (True, 72, 945)):
-        own = [picture for part in parts if part.held_out == held_out for picture in part.pictures]
-        assert (len(own), sum(len(picture.objects) for picture in own)) == (pictures, boxes)
+    for held_out, images, boxes in ((False, 292, 3941), (True, 72, 945)):
+        own = [image for part in parts if part.held_out == held_out for image in part.pictures]
+        assert (len(own), sum(len(image.objects) for image in own)) == (images, boxes)

@@ -47,14 +47,14 @@ def text_of(numbers):
 @pytest.mark.parametrize(
     ("name", "shape"), [("mnist", (28, 28, 1)), ("Fashion_MNIST", (28, 28, 1)), ("CIFAR-10", (32, 32, 3))]
 )
-def test_pictures_are_read_as_they_were_written(folder, name, shape):
+def test_images_are_read_as_they_were_written(folder, name, shape):
     data = edgetrain.datasets.load(name, clients=1)
     for found, count in ((data.clients["client-000"], 60), (data.test, 20)):
         for array, wanted in zip(found, pictures(count, *shape), strict=True):
             np.testing.assert_array_equal(array, wanted)
 
 
-def test_pictures_are_divided_as_by_partition(folder):
+def test_images_are_divided_as_by_partition(folder):
     data = edgetrain.datasets.load("mnist", clients=4, alpha=0.5, seed=3)
     wanted = edgetrain.partition(*pictures(60, 28, 28, 1), clients=4, alpha=0.5, seed=3)
     np.testing.assert_equal(data.clients, wanted)
@@ -204,7 +204,7 @@ def real(name, **arguments):
         ("fashion-mnist", [6000] * 10, ["16d82e2b505296aa", "9f1ec356a747bfe4"]),
     ],
 )
-def test_real_pictures_are_those_of_another_reader(name, counts, digests):
+def test_real_images_are_those_of_another_reader(name, counts, digests):
     """The digests are of the pixels and labels that Zalando's `utils/mnist_reader.py` returns."""
     data = real(name, clients=1)
     parts = data.clients["client-000"], data.test

@@ -64,20 +64,20 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize("how", LAYOUTS)
-def test_pictures_and_splits_are_found(tmp_path, how):
+def test_images_and_splits_are_found(tmp_path, how):
     collection = VocFolder(write_files(tmp_path, LAYOUTS[how]))
     assert splits(collection) == {"train": "ab", "validation": "c", "test": "d"}
     assert collection.notes == ["Images in the data's own splits: training 2, validation 1, test 1"]
 
 
-def test_pictures_of_the_same_name_are_distinguished_by_their_folders(tmp_path):
+def test_images_of_the_same_name_are_distinguished_by_their_folders(tmp_path):
     files = {f"images/{camera}/1.jpg": None for camera in ("door", "gate")}
     files |= {f"annotations/{camera}/1.xml": voc(thing(camera)) for camera in ("door", "gate", "yard")}
     collection = VocFolder(write_files(tmp_path, files))
     assert [(one.client, collection.labels[one.boxes[0].label]) for one in collection] == [("door",) * 2, ("gate",) * 2]
 
 
-def test_a_file_of_another_name_finds_its_picture(tmp_path):
+def test_a_file_of_another_name_finds_its_image(tmp_path):
     files = {"labels/1.xml": voc(filename="D:\\me\\A.JPG"), "photos/a.jpg": None}
     assert things(VocFolder(write_files(tmp_path, files))) == {"a.jpg": [DOG]}
 
@@ -127,7 +127,7 @@ def test_classes_are_sorted_or_the_tasks(tmp_path):
     assert things(read(tmp_path, xml, classes=("cow", "zebra"))) == {"a.jpg": [("zebra", *DOG[1:])]}
 
 
-def test_boxes_turn_with_the_picture(tmp_path):
+def test_boxes_turn_with_the_image(tmp_path):
     collection = read(tmp_path, voc(), {"a.jpg": jpeg(400, 200, exif=exif(6))})
     assert things(collection) == {"a.jpg": [("dog", [50, 100, 100, 200], False)]}
 
@@ -164,6 +164,6 @@ def test_refused(tmp_path, what):
         ({"train/a.xml": voc(), "test/a.jpg": None}, "contains none of the images of its 1 XML files"),
     ],
 )
-def test_a_picture_is_not_guessed(tmp_path, files, sentence):
+def test_an_image_is_not_guessed(tmp_path, files, sentence):
     with pytest.raises(DataFileInvalid, match=sentence):
         VocFolder(write_files(tmp_path, files))

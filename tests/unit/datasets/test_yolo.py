@@ -74,7 +74,7 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize("how", LAYOUTS)
-def test_pictures_and_splits_are_found(tmp_path, monkeypatch, how):
+def test_images_and_splits_are_found(tmp_path, monkeypatch, how):
     files, path = LAYOUTS[how]
     monkeypatch.chdir(write_files(tmp_path, files))
     collection = YoloFolder((tmp_path / path).relative_to(tmp_path))

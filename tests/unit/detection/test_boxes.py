@@ -36,13 +36,13 @@ def test_by_hand():
     assert box == pytest.approx([0.3 - 0.15, 0.6 - 0.2, 0.3 + 0.15, 0.6 + 0.2], abs=1e-6)
 
 
-def test_a_box_is_cut_off_at_the_pictures_edges():
+def test_a_box_is_cut_off_at_the_images_edges():
     assert decoded(0, 0, 100, 100).tolist() == [0, 0, 1, 1]
 
 
 @pytest.mark.slow
 @given(arrays(np.float32, (3, 4), elements=st.floats(width=32, allow_nan=False, allow_infinity=False)))
-def test_whatever_is_encoded_gives_edges_in_order_within_the_picture(encodings):
+def test_whatever_is_encoded_gives_edges_in_order_within_the_image(encodings):
     with np.errstate(all="raise", under="ignore"):
         boxes = decode_boxes(encodings, np.repeat(ANCHOR, 3, axis=0), DECODER)
     assert ((boxes >= 0) & (boxes <= 1)).all()

@@ -40,7 +40,7 @@ def test_the_weaker_of_two_boxes_of_one_object_is_dropped():
     assert len(detections_of(outputs(a12=(0, 0.8), a14=(1, 0.9)), ANCHORS, SMALL)) == 2
 
 
-def test_a_box_outside_the_picture_is_dropped():
+def test_a_box_outside_the_image_is_dropped():
     given = outputs(a0=(0, 0.9))
     given["boxes"][0, 0] = 1e4
     assert detections_of(given, ANCHORS, SMALL) == ()

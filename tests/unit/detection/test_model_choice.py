@@ -64,7 +64,7 @@ def test_real_sets_get_their_models(name, option, model):
 
 
 @pytest.mark.parametrize(("pictures", "epochs"), [(1, 100), (60, 100), (400, 30), (2000, 6), (50_000, 4)])
-def test_epochs_follow_from_the_pictures_between_a_floor_and_a_ceiling(pictures, epochs):
+def test_epochs_follow_from_the_images_between_a_floor_and_a_ceiling(pictures, epochs):
     fixed = TrainingDefaults(epochs=100, batch_size=4, learning_rate=0.01, patience=0)
     assert fixed.for_examples(pictures) == fixed
     assert "examples_seen" not in fixed.model_dump()

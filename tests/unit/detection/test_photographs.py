@@ -21,7 +21,7 @@ def test_a_header_has_the_size_as_it_is_stored():
 
 @pytest.mark.parametrize(
     "body",
-    [jpeg(limits.PICTURE_SIDE + 1, 8), with_segments(jpeg(40, 30), *[segment(0xEF, bytes(65_000))] * 70)],
+    [jpeg(limits.IMAGE_SIDE + 1, 8), with_segments(jpeg(40, 30), *[segment(0xEF, bytes(65_000))] * 70)],
     ids=["pixels", "bytes"],
 )
 def test_what_the_api_refuses_is_scaled(body):
@@ -50,6 +50,6 @@ def test_a_photograph_of_200_million_pixels_is_scaled_without_a_warning():
         (jpeg(8, 8).replace(b"\x00\x08\x00\x08\x03", b"\xf0\x00\xf0\x00\x03"), "expected at most 300,000,000 in total"),
     ],
 )
-def test_what_is_no_whole_picture_is_refused_by_its_header(body, sentence):
+def test_what_is_no_whole_image_is_refused_by_its_header(body, sentence):
     with pytest.raises(PictureInvalid, match=sentence):
         read_header(body)

@@ -36,9 +36,9 @@ def test_a_png_comes_out_as_it_is():
 
 @pytest.mark.parametrize("progressive", [False, True])
 def test_a_jpeg_comes_out_nearly_as_it_is(progressive):
-    picture = read_picture(jpeg(progressive=progressive))
-    assert np.abs(picture.rgb.astype(int) - np.asarray(gradient(40, 30))).max() < 12
-    assert picture.media_type == "image/jpeg"
+    image = read_picture(jpeg(progressive=progressive))
+    assert np.abs(image.rgb.astype(int) - np.asarray(gradient(40, 30))).max() < 12
+    assert image.media_type == "image/jpeg"
 
 
 @pytest.mark.parametrize("mode", ["L", "1", "P"])
@@ -122,14 +122,14 @@ def test_of_two_orientations_the_first_counts():
 # --- scaled
 
 
-def test_a_large_picture_is_scaled_in_proportion():
+def test_a_large_image_is_scaled_in_proportion():
     small = shrink(file_of(gradient(2000, 500)))
     assert (small.width, small.height) == (2000, 500)
     assert pixels(small.body).shape == (256, 1024, 3)
     assert np.abs(pixels(small.body)[128, 512].astype(int) - [127, 127, 40]).max() < 6
 
 
-def test_a_jpeg_is_decoded_smaller_and_is_the_same_picture():
+def test_a_jpeg_is_decoded_smaller_and_is_the_same_image():
     small = pixels(shrink(jpeg(3000, 2000), 100).body).astype(int)
     assert small.shape == (67, 100, 3)
     assert np.abs(small - np.asarray(gradient(100, 67))).max() < 12
@@ -147,7 +147,7 @@ def test_what_is_small_and_not_upright_or_not_rgb_is():
     assert Image.open(io.BytesIO(cmyk.body)).mode == "RGB"
 
 
-def test_a_small_picture_with_much_behind_it_is_compressed_again():
+def test_a_small_image_with_much_behind_it_is_compressed_again():
     assert len(shrink(jpeg() + bytes(LARGEST_AS_IT_IS)).body) < 10_000
 
 
@@ -209,7 +209,7 @@ REFUSED = {
     "webp": (file_of(gradient(4, 4), "WEBP"), "picture_type"),
     "tiff": (file_of(gradient(4, 4), "TIFF"), "picture_type"),
     "svg": (b'<svg xmlns="http://www.w3.org/2000/svg"/>', "picture_type"),
-    "too many bytes": (jpeg() + bytes(limits.PICTURE_BYTES), "picture_too_large"),
+    "too many bytes": (jpeg() + bytes(limits.IMAGE_BYTES), "picture_too_large"),
     "wide jpeg": (file_of(Image.new("L", (4097, 8)), "JPEG"), "picture_dimensions"),
     "high jpeg": (file_of(Image.new("L", (8, 4097)), "JPEG"), "picture_dimensions"),
     "wide png": (png(4097, 1), "picture_dimensions"),
@@ -223,10 +223,10 @@ REFUSED = {
     "jpeg of two sizes": (with_segments(jpeg(), segment(0xC0, bytes(15))), "picture_damaged"),
     "jpeg without a size": (b"\xff\xd8" + segment(0xDA, bytes(10)), "picture_damaged"),
     "jpeg that ends at once": (b"\xff\xd8\xff\xd9" + jpeg()[2:], "picture_damaged"),
-    "jpeg of many parts": (with_segments(jpeg(), segment(0xFE) * limits.PICTURE_PARTS), "picture_damaged"),
-    "jpeg of many scans": (jpeg()[:-2] + segment(0xDA) * limits.PICTURE_SCANS + b"\xff\xd9", "picture_damaged"),
+    "jpeg of many parts": (with_segments(jpeg(), segment(0xFE) * limits.IMAGE_PARTS), "picture_damaged"),
+    "jpeg of many scans": (jpeg()[:-2] + segment(0xDA) * limits.IMAGE_SCANS + b"\xff\xd9", "picture_damaged"),
     "jpeg of many tables between its scans": (
-        jpeg()[:-2] + segment(0xC4) * limits.PICTURE_PARTS + b"\xff\xd9",
+        jpeg()[:-2] + segment(0xC4) * limits.IMAGE_PARTS + b"\xff\xd9",
         "picture_damaged",
     ),
     "half a png": (truncated(file_of(gradient(64, 64))), "picture_damaged"),
@@ -234,7 +234,7 @@ REFUSED = {
     "png with a wrong checksum": (png().replace(b"\0\0\0\x02\x08", b"\0\0\0\x03\x08"), "picture_damaged"),
     "png without pixels": (pictures.PNG_SIGNATURE + png()[8:33] + chunk(b"IEND"), "picture_damaged"),
     "png that begins otherwise": (pictures.PNG_SIGNATURE + chunk(b"IDAT") + png()[8:], "picture_damaged"),
-    "png of many parts": (png(before=chunk(b"tEXt") * limits.PICTURE_PARTS), "picture_damaged"),
+    "png of many parts": (png(before=chunk(b"tEXt") * limits.IMAGE_PARTS), "picture_damaged"),
     "png with a part that has no end": (png(before=b"\xff\xff\xff\xffiCCP"), "picture_damaged"),
 }
 
@@ -252,18 +252,18 @@ def test_refused(reader, body, code):
 def test_a_decompression_bomb_outside_the_pixels_is_never_opened(kind, monkeypatch):
     monkeypatch.setattr("PIL.PngImagePlugin._safe_zlib_decompress", lambda _body: pytest.fail("it was opened"))
     huge = bytes(1_000_000) if kind == b"eXIf" else b"name\0\0" + bytes(1_000)
-    picture = read_picture(png(2, 1, rows=bytes((1, 2, 3, 4, 5, 6)), before=chunk(kind, huge) * 4))
-    assert picture.rgb.tolist() == [[[1, 2, 3], [4, 5, 6]]]
+    image = read_picture(png(2, 1, rows=bytes((1, 2, 3, 4, 5, 6)), before=chunk(kind, huge) * 4))
+    assert image.rgb.tolist() == [[[1, 2, 3], [4, 5, 6]]]
 
 
 @pytest.mark.parametrize("progressive", [False, True])
-def test_a_film_behind_a_phones_picture_is_left_out(progressive):
+def test_a_film_behind_a_phones_image_is_left_out(progressive):
     body = jpeg(200, 150, progressive=progressive)
-    film = np.random.default_rng(5).integers(0, 256, 1_000_000, np.uint8).tobytes() + b"\xff\xda" * limits.PICTURE_SCANS
+    film = np.random.default_rng(5).integers(0, 256, 1_000_000, np.uint8).tobytes() + b"\xff\xda" * limits.IMAGE_SCANS
     assert np.array_equal(read_picture(body + film).rgb, read_picture(body).rgb)
 
 
-def test_further_pictures_and_padding_of_a_jpeg_are_left_out():
+def test_further_images_and_padding_of_a_jpeg_are_left_out():
     body = jpeg()
     padded = with_segments(body, segment(0xE2, b"MPF\0" + bytes(60)), b"\xff" * 100_000)
     assert np.array_equal(read_picture(padded).rgb, read_picture(body).rgb)

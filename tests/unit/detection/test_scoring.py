@@ -26,7 +26,7 @@ def test_a_constant_box_finds_objects_that_are_always_in_one_place():
     assert constant_metrics(pictures(*[LEFT] * 6), ("a",)) == {"constant_ap50": pytest.approx(1)}
 
 
-def test_no_picture_gets_a_box_from_its_own_objects():
+def test_no_image_gets_a_box_from_its_own_objects():
     assert constant_boxes(pictures(LEFT, RIGHT)) == [(Detection(0, 1.0, *RIGHT),), (Detection(0, 1.0, *LEFT),)]
     assert constant_metrics(pictures(LEFT), ("a",)) == {"constant_ap50": 0}
 
@@ -73,7 +73,7 @@ def test_one_doubtful_object_among_many_does_not_pull_the_threshold_to_its_score
     assert best_threshold(found, pictures(*[LEFT] * 30), ("a",)) == 0.43
 
 
-def test_one_detection_for_four_pictures_is_doubtful_on_either_side_of_the_threshold():
+def test_one_detection_for_four_images_is_doubtful_on_either_side_of_the_threshold():
     right, wrong = [0.9] * 8 + [0.625, 0.565, 0.535, 0.505], [0.495, 0.455, 0.355, 0.1]
     found = [[Detection(0, score, *LEFT)] for score in right]
     found[0] += [Detection(0, score, *RIGHT) for score in wrong]

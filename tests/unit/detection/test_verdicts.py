@@ -8,7 +8,7 @@ from pycocotools.cocoeval import COCOeval
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.quality import Findings, Quality, lineage_of
 from edgetrain.detection.detections import Detection
-from edgetrain.detection.findings import SHOWN, findings_in, spread_rows, worst_pictures
+from edgetrain.detection.findings import SHOWN, findings_in, spread_rows, worst_images
 from edgetrain.detection.model_choice import LARGE
 from edgetrain.detection.verdicts import percent
 from edgetrain.judging.verdicts import verdict_of, verdict_on
@@ -26,11 +26,11 @@ def counted_by_coco(detected, objects, min_score):
     def box(xmin, ymin, xmax, ymax):
         return [640 * xmin, 480 * ymin, 640 * (xmax - xmin), 480 * (ymax - ymin)]
 
-    things = [(picture, row) for picture, rows in enumerate(objects.tolist()) for row in rows if row[0] >= 0]
+    things = [(image, row) for image, rows in enumerate(objects.tolist()) for row in rows if row[0] >= 0]
     truth = COCO()
     truth.dataset = {
         "info": {},
-        "images": [{"id": picture} for picture in range(len(objects))],
+        "images": [{"id": image} for image in range(len(objects))],
         "categories": [{"id": label} for label in range(3)],
         "annotations": [
             {"id": n, "image_id": at, "category_id": int(row[0]), "bbox": box(*row[1:5]), "area": 1, "iscrowd": row[5]}
@@ -56,7 +56,7 @@ def counted_by_coco(detected, objects, min_score):
 
 
 @pytest.mark.parametrize("min_score", [0.1, 0.6])
-def test_the_counts_and_the_worst_pictures_are_those_of_cocos_matches(min_score):
+def test_the_counts_and_the_worst_images_are_those_of_cocos_matches(min_score):
     program, x, y = detections()
     detected, objects, labels = detections_in(program.spec, x[:PICTURES]), y[:PICTURES], program.spec.labels
     wanted = counted_by_coco(detected, objects, min_score)
@@ -67,13 +67,13 @@ def test_the_counts_and_the_worst_pictures_are_those_of_cocos_matches(min_score)
     assert [found.objects, found.right, found.wrong] == wanted.sum((0, 1)).tolist()
     assert 0 < found.right < found.objects < found.pictures == PICTURES, "some are crowds, which do not count"
     things, right, wrong = wanted.sum(1).T
-    worst = worst_pictures(detected, objects, labels, min_score)
+    worst = worst_images(detected, objects, labels, min_score)
     assert [(one.missed, one.wrong) for one in worst] == [((things - right)[one.row], wrong[one.row]) for one in worst]
     assert [one.missed + one.wrong for one in worst] == sorted(things - right + wrong, reverse=True)[:SHOWN]
     assert min(row[1] for one in worst for row in one.found) >= min_score
 
 
-def test_a_sum_of_tallies_gives_the_counts_of_the_pooled_pictures():
+def test_a_sum_of_tallies_gives_the_counts_of_the_pooled_images():
     program, x, y = detections()
     total = sum(tally_of(program, {}, x[own], {"y": y[own]}) for own in (slice(20), slice(20, PICTURES)))
     exact = findings_in(detections_in(program.spec, x[:PICTURES]), y[:PICTURES], program.spec.labels, 0.3)
@@ -105,7 +105,7 @@ def said(measured: Quality, *, is_federated: bool = False):
     return verdict_of({}, measured, is_federated=is_federated)
 
 
-def test_a_poor_detector_that_fails_on_its_training_pictures_too():
+def test_a_poor_detector_that_fails_on_its_training_images_too():
     verdict = said(AQUARIUM)
     assert verdict.sentences() == [
         (

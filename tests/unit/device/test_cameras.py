@@ -74,7 +74,7 @@ def run(device, source, *, until: int = 0, once: bool = False) -> tuple[Runner, 
     return runner, lines, messages
 
 
-def next_picture(source, device) -> Picture:
+def next_image(source, device) -> Picture:
     reads = (part for _ in range(20 * PATIENCE) for part in source.read(device.predictor()))
     return next(part for part in reads if isinstance(part, Picture))
 
@@ -90,25 +90,25 @@ def test_frames_that_arrive_while_the_model_is_busy_are_skipped(device, camera):
         has_ended.wait(PATIENCE)
 
     source = camera(stream())
-    assert next_picture(source, device).frame == 1
+    assert next_image(source, device).frame == 1
     is_busy.set()
     assert have_arrived.wait(PATIENCE)
-    picture = next_picture(source, device)
-    if picture.frame < 100:  # one is decoded in advance
-        picture = next_picture(source, device)
+    image = next_image(source, device)
+    if image.frame < 100:  # one is decoded in advance
+        image = next_image(source, device)
     has_ended.set()
-    assert (picture.frame, picture.image.body) == (100, jpeg(50))
-    assert picture.image.example(device.predictor().interface).shape == device.predictor().interface.shape
+    assert (image.frame, image.image.body) == (100, jpeg(50))
+    assert image.image.example(device.predictor().interface).shape == device.predictor().interface.shape
 
 
-def test_fps_limits_the_pictures_and_the_requests_for_snapshots(device, camera):
+def test_fps_limits_the_images_and_the_requests_for_snapshots(device, camera):
     now = [0.0]
     source = camera([FRAME], fps=2, clock=lambda: now[0])
-    assert next_picture(source, device).frame == 1
+    assert next_image(source, device).frame == 1
     now[0] = 0.4
     assert [*source.read(device.predictor())] == []
     now[0] = 0.5
-    assert next_picture(source, device).frame == 2, "no snapshot was requested in between"
+    assert next_image(source, device).frame == 2, "no snapshot was requested in between"
 
 
 def test_a_camera_that_goes_away_and_returns(device, camera):
@@ -122,7 +122,7 @@ def test_a_camera_that_goes_away_and_returns(device, camera):
     runner.check_answered(once=False)
 
 
-def test_a_stream_without_pictures_is_requested_again(device, camera):
+def test_a_stream_without_images_is_requested_again(device, camera):
     seconds = itertools.count()
     source = camera(itertools.repeat(b"rubbish"), [FRAME], clock=lambda: next(seconds))
     _, _, messages = run(device, source, until=1)
@@ -136,7 +136,7 @@ def test_once_answers_one_intact_frame(device, camera):
 
 
 @pytest.mark.parametrize("answer", [[ApiUnavailable("it is away")], [b"<html>"], itertools.repeat(DAMAGED)])
-def test_once_fails_without_a_picture(device, camera, monkeypatch, answer):
+def test_once_fails_without_an_image(device, camera, monkeypatch, answer):
     monkeypatch.setattr(cameras, "STALL_SECONDS", 0.05)
     runner, lines, messages = run(device, camera(answer), once=True)
     assert (lines, len(messages)) == ([], 1)
@@ -154,7 +154,7 @@ def test_other_video_gets_the_command_that_converts_it(device, camera):
             run(device, source)
 
 
-def test_a_camera_needs_a_model_of_pictures(machine, cloud, camera, monkeypatch):
+def test_a_camera_needs_a_model_of_images(machine, cloud, camera, monkeypatch):
     use_matrices(monkeypatch)
     cloud.roll_out(1, model="rows")
     with pytest.raises(UsageError, match="does not take images"):

@@ -80,7 +80,7 @@ def test_classes_of_boxes_are_matched_by_their_names(tmp_path):
         DataFolder(tmp_path, print).examples(spec)
 
 
-def test_pictures_that_do_not_fit_into_the_memory_are_refused_before_they_are_decoded(tmp_path, monkeypatch):
+def test_images_that_do_not_fit_into_the_memory_are_refused_before_they_are_decoded(tmp_path, monkeypatch):
     KINDS["yolo"].write(tmp_path)
     spec = site_data.spec_of(KINDS["yolo"].task)
     needed = 2 * len(EXPECTED) * spec.x.size
@@ -124,7 +124,7 @@ def test_a_folders_own_test_set_is_used_as_it_is(tmp_path):
         DataFolder(tmp_path, print, SiteData(test_share=0.5)).examples(task(3, 2), 20)
 
 
-def test_validation_pictures_are_the_test_set_of_a_folder_without_one(tmp_path):
+def test_validation_images_are_the_test_set_of_a_folder_without_one(tmp_path):
     (tmp_path / "data.yaml").write_text("train: images/train\nval: images/val\nnames: [bus, train]\n")
     for n, split in enumerate(["train"] * 3 + ["val"] * 2):
         picture(tmp_path / "images" / split / f"{n}.png", n)
@@ -141,7 +141,7 @@ def test_validation_pictures_are_the_test_set_of_a_folder_without_one(tmp_path):
         ("classes", class_folders, "example_of", "bus/0.png", "bus/12.png"),
     ],
 )
-def test_only_new_and_changed_pictures_are_decoded(tmp_path, monkeypatch, kind, reader, decoder, old, new):
+def test_only_new_and_changed_images_are_decoded(tmp_path, monkeypatch, kind, reader, decoder, old, new):
     calls, decode = [], getattr(reader, decoder)
     monkeypatch.setattr(reader, decoder, lambda *given: calls.append(1) or decode(*given))
     KINDS[kind].write(tmp_path)

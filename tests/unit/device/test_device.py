@@ -129,7 +129,7 @@ def test_a_regular_end_does_not_count_against_the_version(machine):
         device.models.close()
 
 
-def test_one_doubtful_picture_a_minute(machine, cloud: Deployment):
+def test_one_doubtful_image_a_minute(machine, cloud: Deployment):
     updated(machine, 1)
     device = machine.start(send="doubtful")
     device.models.running.predictor.found = (replace(FOUND, score=0.45),)
@@ -155,7 +155,7 @@ def test_doubtful_scores_are_on_both_sides_of_the_threshold(machine, cloud: Depl
 def test_a_version_that_has_proved_itself_may_be_started_as_often_as_one_likes(machine):
     updated(machine, 1)
     device = updated(machine, 2)
-    for _ in range(limits.DEVICE_TRIAL_PICTURES):
+    for _ in range(limits.DEVICE_TRIAL_IMAGES):
         device.look(jpeg())
     for _ in range(limits.DEVICE_TRIAL_STARTS + 1):
         assert version_of(machine.start()) == 2
@@ -315,7 +315,7 @@ def test_a_still_beyond_the_limits_of_the_api_is_answered_and_sent_scaled(machin
     cloud.roll_out(1)
     device = machine.start()
     device.sync()
-    assert device.look(jpeg(limits.PICTURE_SIDE + 512, 288) + bytes(limits.PICTURE_BYTES)).detections
+    assert device.look(jpeg(limits.IMAGE_SIDE + 512, 288) + bytes(limits.IMAGE_BYTES)).detections
     ((_, _, queued),) = device.queue.waiting()
     assert read_picture(queued).rgb.shape == (64, limits.DETECTION_SIDE, 3)
     device.sync()

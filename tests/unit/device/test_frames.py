@@ -22,18 +22,18 @@ def split(stream: bytes, size: int = 1 << 16, **settings: int) -> list[bytes | s
 
 @pytest.mark.parametrize("size", [1, 7, 1 << 16])
 @pytest.mark.parametrize("between", [b"", b"\r\n--frame\r\nContent-Type: image/jpeg\r\n\r\n", b"\0\xff\xd8\xff\xff"])
-def test_every_picture_is_found(between: bytes, size: int):
+def test_every_image_is_found(between: bytes, size: int):
     assert split(between + between.join(PICTURES) + between, size) == PICTURES
 
 
-def test_a_cut_anywhere_loses_at_most_the_next_picture():
+def test_a_cut_anywhere_loses_at_most_the_next_image():
     first, *others = PICTURES
     for at in range(1, len(first)):
         assert split(first[:at] + b"".join(others))[-3:] == others[1:], at
         assert split(first[at:] + b"".join(others)) == others, "the stream was joined in the middle of an image"
 
 
-def test_a_torn_picture_is_reported():
+def test_a_torn_image_is_reported():
     torn = PICTURES[0][:-20]
     before, whole, last = split(torn + PICTURES[1] + torn)
     assert whole == PICTURES[1]
@@ -53,12 +53,12 @@ def test_the_preview_in_a_phones_file_is_no_frame():
     assert following == jpeg(44)
 
 
-def test_an_endless_picture_is_given_up():
+def test_an_endless_image_is_given_up():
     endless = jpeg()[:-2] + bytes(9_000)
     assert split(endless + jpeg(), 100, largest=5_000) == ["the image has more than 5,000 bytes", jpeg()]
 
 
-def test_neither_pictures_nor_rubbish_are_kept():
+def test_neither_images_nor_rubbish_are_kept():
     frames, rubbish = Frames(), random.Random(0).randbytes(20_000)
     tracemalloc.start()
     try:
@@ -76,6 +76,6 @@ def test_a_stray_byte_between_segments_loses_no_frame(size: int):
     assert split(jpeg() + stray + jpeg(), size) == [jpeg(), stray, jpeg()]
 
 
-def test_a_picture_that_is_torn_before_its_size_is_reported():
+def test_an_image_that_is_torn_before_its_size_is_reported():
     torn, whole = split(jpeg()[:20] + bytes(100) + jpeg())
     assert ("it ends too early" in torn, whole) == (True, jpeg())

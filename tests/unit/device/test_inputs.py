@@ -145,14 +145,14 @@ def test_a_folder_of_arrays_with_bad_files(machine, cloud, tmp_path: Path):
     runner, lines = runner_of(machine, Files(folder))
     runner.once()
     assert heats(lines) == [(0, 1), (2, 3), (0, 4), (2, 6)]
-    damaged, not_finite, short, picture = machine.messages[1:]
+    damaged, not_finite, short, image = machine.messages[1:]
     assert "a.npy cannot be read" in damaged
     assert not_finite.startswith("b.npy, row 1")
     assert short.startswith("c.json, row 1 has the shape [1]")
-    assert picture.startswith("d.jpg: task pumps does not take images")
+    assert image.startswith("d.jpg: task pumps does not take images")
 
 
-def test_a_picture_on_standard_input(machine, cloud):
+def test_an_image_on_standard_input(machine, cloud):
     cloud.roll_out(1)
     runner, lines = runner_of(machine, StandardInput(Trickle(jpeg())))
     runner.once()
@@ -232,7 +232,7 @@ def resumed(machine, folder: Path, *, stop_after: int = 0, disk: Disk | None = N
     return lines
 
 
-def test_a_start_that_resumes_answers_each_picture_once(machine, cloud, tmp_path: Path):
+def test_a_start_that_resumes_answers_each_image_once(machine, cloud, tmp_path: Path):
     cloud.roll_out(1)
     (folder := tmp_path / "in").mkdir()
     for name in "abc":

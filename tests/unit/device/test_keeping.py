@@ -89,8 +89,8 @@ def learned(folder: Path):
 
 def moved(camera: Camera, pictures: list[Path], name: str = "data") -> Path:
     (folder := camera.root / name).mkdir(parents=True, exist_ok=True)
-    for picture in pictures:
-        for file in (picture, picture.with_suffix(".txt")):
+    for image in pictures:
+        for file in (image, image.with_suffix(".txt")):
             shutil.move(file, folder)
     return folder
 
@@ -103,8 +103,8 @@ def test_only_what_the_owner_has_moved_is_learned(camera, with_classes):
     for seed in range(9):
         camera.see(seed)
     *emptied, corrected, right = camera.pictures()[:8]
-    for picture in emptied:
-        picture.with_suffix(".txt").write_text("")
+    for image in emptied:
+        image.with_suffix(".txt").write_text("")
     corrected.with_suffix(".txt").write_text("0 0.5 0.5 0.5 0.5\r\n")
     data = moved(camera, [*emptied, corrected, right])
     if with_classes:
@@ -138,7 +138,7 @@ def test_what_labelling_tools_save_beside_the_labels(camera, saved):
     assert learned(data).objects == [BOTH]
 
 
-def test_only_pictures_without_objects_are_refused_with_the_reason(camera):
+def test_only_images_without_objects_are_refused_with_the_reason(camera):
     camera.see(0)
     camera.pictures()[0].with_suffix(".txt").write_text("")
     with pytest.raises(DataFileInvalid, match="the label files are empty"):
@@ -163,7 +163,7 @@ def test_the_whole_folder_may_be_moved(camera):
     assert learned(camera.root / "data").objects == [BOTH, BOTH]
 
 
-def test_pictures_are_upright_so_that_the_boxes_fit(camera):
+def test_images_are_upright_so_that_the_boxes_fit(camera):
     upright = np.zeros((1200, 1600, 3), np.uint8)
     upright[600:, 400:1200] = 255
     camera.see(file_of(Image.fromarray(np.rot90(upright)), "JPEG", exif=exif(6)))
@@ -252,12 +252,12 @@ def test_a_kill_or_a_full_disk_at_any_step_leaves_whole_pairs(tmp_path, stumble)
             assert killed_while(lambda camera=camera: camera.see(0))
         else:
             assert camera.see(0) or "No space left" in camera.said[0]
-        for picture in camera.pictures():
-            assert picture.read_bytes() == expected.read_bytes()
-            assert picture.with_suffix(".txt").read_bytes() == expected.with_suffix(".txt").read_bytes()
+        for image in camera.pictures():
+            assert image.read_bytes() == expected.read_bytes()
+            assert image.with_suffix(".txt").read_bytes() == expected.with_suffix(".txt").read_bytes()
         camera.start()
         names = {name for name in camera.files() if not name.startswith(".edgetrain-keep")} - {"classes.txt"}
-        assert names == {picture.stem + ending for picture in camera.pictures() for ending in (".jpg", ".txt")}
+        assert names == {image.stem + ending for image in camera.pictures() for ending in (".jpg", ".txt")}
         before = len(camera.pictures())
         assert camera.see(1) == before + 1
 

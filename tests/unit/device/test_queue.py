@@ -52,7 +52,7 @@ def test_so_they_do_for_bytes(tmp_path: Path):
     assert names(queue) == ["b", "c"]
 
 
-def test_on_a_full_disk_the_oldest_make_room_and_then_the_picture_is_dropped(tmp_path: Path):
+def test_on_a_full_disk_the_oldest_make_room_and_then_the_image_is_dropped(tmp_path: Path):
     queue_in(tmp_path).add(sighting("old"), b"x")
 
     class FullDisk(StumblingDisk):
@@ -82,7 +82,7 @@ def test_killed_at_each_step_of_adding(tmp_path: Path):
     assert step > 3
 
 
-def test_a_damaged_picture_is_passed_over(tmp_path: Path):
+def test_a_damaged_image_is_passed_over(tmp_path: Path):
     queue = queue_in(tmp_path)
     for name in "ab":
         queue.add(sighting(name), b"x")
@@ -94,7 +94,7 @@ def test_a_damaged_picture_is_passed_over(tmp_path: Path):
 @pytest.mark.parametrize(
     ("text", "sent"), [("all", [1, 2, 3, 4]), ("none", []), ("2", [2, 4]), ("doubtful", [3]), ("1", [1, 2, 3, 4])]
 )
-def test_which_pictures_are_sent(text: str, sent: list[int]):
+def test_which_images_are_sent(text: str, sent: list[int]):
     doubtful = {1: (), 2: (), 3: (FOUND,), 4: ()}
     assert [number for number, found in doubtful.items() if Choice.of(text).takes(number, found)] == sent
 

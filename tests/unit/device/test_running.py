@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.api.rounds.pacing import Pace
-from edgetrain.device.folders import PICTURE_ENDINGS, Files
+from edgetrain.device.folders import IMAGE_ENDINGS, Files
 from edgetrain.device.identity import checked_api
 from edgetrain.device.running import Pauses, Runner
 from edgetrain.errors import UsageError
@@ -16,13 +16,13 @@ from tests.helpers.fakes.devices import Deployment
 from tests.helpers.fakes.pictures import jpeg
 
 
-def test_a_folder_is_looked_at_by_name_and_each_picture_once(tmp_path: Path):
+def test_a_folder_is_looked_at_by_name_and_each_image_once(tmp_path: Path):
     for name in ("b.jpg", "a.PNG", "notes.txt"):
         (tmp_path / name).write_bytes(name.encode())
-    camera = Files(tmp_path, PICTURE_ENDINGS)
-    notice, *pictures = camera.read(None)
+    camera = Files(tmp_path, IMAGE_ENDINGS)
+    notice, *images = camera.read(None)
     assert notice.text == "notes.txt is skipped, like all files that end in .txt"
-    assert [(one.name, one.image.body) for one in pictures] == [("a.PNG", b"a.PNG"), ("b.jpg", b"b.jpg")]
+    assert [(one.name, one.image.body) for one in images] == [("a.PNG", b"a.PNG"), ("b.jpg", b"b.jpg")]
     assert list(camera.read(None)) == []
     (tmp_path / "b.jpg").write_bytes(b"new")
     os.utime(tmp_path / "b.jpg", (1, 1))
@@ -49,17 +49,17 @@ def test_an_address(url: str):
     assert checked_api(url) == url.rstrip("/")
 
 
-def test_one_run_updates_detects_and_sends_its_pictures(machine, cloud: Deployment, tmp_path: Path):
+def test_one_run_updates_detects_and_sends_its_images(machine, cloud: Deployment, tmp_path: Path):
     cloud.roll_out(1)
-    pictures = tmp_path / "pictures"
-    pictures.mkdir()
-    (pictures / "a.jpg").write_bytes(jpeg())
-    (pictures / "b.jpg").write_bytes(b"no picture")
+    images = tmp_path / "pictures"
+    images.mkdir()
+    (images / "a.jpg").write_bytes(jpeg())
+    (images / "b.jpg").write_bytes(b"no picture")
     messages: list[tuple[str, int]] = []
     device = machine.start()
     runner = Runner(
         device,
-        Files(pictures),
+        Files(images),
         pauses=Pauses(),
         tell=lambda line: messages.append((line["picture"], line["version"])),
         say=machine.messages.append,

@@ -70,7 +70,7 @@ def one_tile(cohort: list[tuple[int, list[float]]], base: list[float], form: Num
 def test_order_tiling_tree_and_retry_do_not_change_a_bit(
     cohort: list[tuple[int, list[float]]], base: list[float], data: st.DataObject
 ) -> None:
-    form = number_format.choose(len(cohort), B, W)
+    form = number_format.choose_number_format(len(cohort), B, W)
     updates = [update(f"c{i}", n, values, SPECS) for i, (n, values) in enumerate(cohort)]
     order = data.draw(st.permutations(updates))
     cuts = sorted(data.draw(st.sets(st.integers(1, len(order) - 1))) if len(order) > 1 else set())
@@ -93,7 +93,7 @@ def test_order_tiling_tree_and_retry_do_not_change_a_bit(
 def test_the_result_is_as_near_to_the_exact_average_as_promised(
     cohort: list[tuple[int, list[float]]], base: list[float]
 ) -> None:
-    form = number_format.choose(len(cohort), B, W)
+    form = number_format.choose_number_format(len(cohort), B, W)
     result = flat(one_tile(cohort, base, form))
     exact = exact_average([n for n, _ in cohort], [np.float32(values).tolist() for _, values in cohort])
     for got, g, mean in zip(result, np.float32(base), exact, strict=True):
@@ -103,7 +103,7 @@ def test_the_result_is_as_near_to_the_exact_average_as_promised(
 
 @given(cohort=cohorts)
 def test_a_uniform_average_counts_each_client_once(cohort: list[tuple[int, list[float]]]) -> None:
-    form = number_format.choose(len(cohort), B, W)
+    form = number_format.choose_number_format(len(cohort), B, W)
     updates = [update(f"c{i}", n, values, SPECS) for i, (n, values) in enumerate(cohort)]
     ones = [update(f"c{i}", 1, values, SPECS) for i, (_, values) in enumerate(cohort)]
     partial, summed = tile(updates, SPECS, form, "uniform")
@@ -114,7 +114,7 @@ def test_a_uniform_average_counts_each_client_once(cohort: list[tuple[int, list[
 
 def test_by_hand() -> None:
     """Two clients, 3 and 1 examples: (3 * 1 + 1 * -1) / 4 = 0.5 and (3 * 0.25 + 1 * 0.25) / 4 = 0.25."""
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
     specs = specs_of(2)
     partial, summed = tile([update("a", 3, [1, 0.25], specs), update("b", 1, [-1, 0.25], specs)], specs, form)
     one = 2**form.fraction_bits
@@ -126,7 +126,7 @@ def test_by_hand() -> None:
 
 @pytest.mark.parametrize("cohort_size", [1, 10, 10_000])
 def test_rounding_is_half_to_even_at_the_last_bit(cohort_size: int) -> None:
-    form = number_format.choose(cohort_size, B, W)
+    form = number_format.choose_number_format(cohort_size, B, W)
     half = np.float32(2.0 ** -(form.fraction_bits + 1))
     up, down = np.nextafter(half, np.float32(1)), np.nextafter(half, np.float32(0))
     values = [half, up, down, 3 * half, 5 * half, -half, -up, -3 * half, 2.0**-149, -0.0, B]
@@ -137,7 +137,7 @@ def test_rounding_is_half_to_even_at_the_last_bit(cohort_size: int) -> None:
 
 @pytest.mark.parametrize("sign", [1, -1])
 def test_just_above_the_bound_is_refused_and_the_bound_is_not(sign: int) -> None:
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
     above = sign * np.nextafter(np.float32(B), np.float32(np.inf))
     fine, bad = [sign * B] * SIZE, [0.0] * (SIZE - 1) + [above]
     partial, summed = tile([update("fine", W, fine, SPECS), update("bad", 1, bad, SPECS)], SPECS, form)
@@ -153,7 +153,7 @@ def test_just_above_the_bound_is_refused_and_the_bound_is_not(sign: int) -> None
 def test_ten_thousand_clients_at_the_bound_do_not_overflow() -> None:
     """This is the largest possible sum. Warnings are errors: the sums wrap modulo 2^64 intentionally and silently."""
     count, specs = 10_000, specs_of(2)
-    form = number_format.choose(count, B, W)
+    form = number_format.choose_number_format(count, B, W)
     source = MemorySource(encode([B, -B], specs))
     with warnings.catch_warnings(action="error"):
         partial, summed = tile([Update(f"c{i}", W, source) for i in range(count)], specs, form)
@@ -166,7 +166,7 @@ def test_ten_thousand_clients_at_the_bound_do_not_overflow() -> None:
 
 def test_one_client_with_a_million_examples_and_9999_with_one() -> None:
     count, specs = 10_000, specs_of(3)
-    form = number_format.choose(count, B, W)
+    form = number_format.choose_number_format(count, B, W)
     big, small = [B, 0.1, -1e-3], [-B, 2.0**-25, 7.0]
     sources = [MemorySource(encode(values, specs)) for values in (big, small)]
     updates = [Update("big", W, sources[0]), *(Update(f"c{i}", 1, sources[1]) for i in range(count - 1))]
@@ -187,7 +187,7 @@ def test_the_offset_of_a_tile_wraps_silently(updates: int) -> None:
     """4096 times the rounding constant is 2^63 modulo 2^64."""
     specs = specs_of(1)
     source = MemorySource(encode([1], specs))
-    form = number_format.choose(updates, B, W)
+    form = number_format.choose_number_format(updates, B, W)
     with warnings.catch_warnings(action="error"):
         partial, _ = tile([Update(f"c{i}", 1, source) for i in range(updates)], specs, form)
     assert np.frombuffer(partial, "<i8").tolist() == [updates * 2**form.fraction_bits]
@@ -195,7 +195,7 @@ def test_the_offset_of_a_tile_wraps_silently(updates: int) -> None:
 
 @pytest.mark.parametrize("num_examples", [0, -1, W + 1, 2**63])
 def test_an_absurd_number_of_examples_is_refused_unread(num_examples: int) -> None:
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
     source = RecordingSource(b"")
     _, summed = tile([Update("c", num_examples, source), update("d", 1, [0] * SIZE, SPECS)], SPECS, form)
     assert summed.accepted == ("d",)
@@ -206,7 +206,7 @@ def test_an_absurd_number_of_examples_is_refused_unread(num_examples: int) -> No
 @pytest.mark.parametrize("bad", [np.nan, np.inf, -np.inf])
 @pytest.mark.parametrize("place", [0, 4, 10])
 def test_an_invalid_number_is_refused(bad: float, place: int) -> None:
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
     values = [0.0] * SIZE
     values[place] = bad
     _, summed = tile([update("bad", 1, values, SPECS), update("good", 1, [0] * SIZE, SPECS)], SPECS, form)
@@ -218,7 +218,7 @@ def test_an_invalid_number_is_refused(bad: float, place: int) -> None:
 def test_a_bad_update_leaves_no_trace(
     good: list[tuple[int, list[float]]], bad_at: int, value: float, place: int
 ) -> None:
-    form = number_format.choose(len(good) + 1, B, W)
+    form = number_format.choose_number_format(len(good) + 1, B, W)
     updates = [update(f"c{i}", n, values, SPECS) for i, (n, values) in enumerate(good)]
     values = [1.0] * SIZE
     values[place] = value
@@ -232,7 +232,7 @@ def test_a_bad_update_leaves_no_trace(
 
 
 def test_an_update_is_read_once_and_three_times_when_one_is_bad() -> None:
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
     good = RecordingSource(encode([1] * SIZE, SPECS))
     sum_updates([Update("good", 1, good)], UpdateRules(SPECS, form), "examples", Pieces())
     data = len(good.body) - 4 * SIZE
@@ -246,7 +246,7 @@ def test_an_update_is_read_once_and_three_times_when_one_is_bad() -> None:
 
 
 def test_tensors_may_have_any_order_in_the_file() -> None:
-    form = number_format.choose(1, B, W)
+    form = number_format.choose_number_format(1, B, W)
     values = np.arange(SIZE, dtype=np.float32) / 4
     parts = {"w2": values[5:], "w0": values[:4], "w1": values[4:5]}
     partial, _ = tile([Update("c", 1, MemorySource(encode_tensors(parts)))], SPECS, form)
@@ -260,13 +260,13 @@ def test_a_sealed_version_that_is_gone_is_a_refusal() -> None:
         def read_into(self, offset: int, buffer: memoryview) -> None:
             raise ObjectNotFound("no such version")
 
-    _, summed = tile([Update("c", 1, Gone())], SPECS, number_format.choose(1, B, W))
+    _, summed = tile([Update("c", 1, Gone())], SPECS, number_format.choose_number_format(1, B, W))
     assert [type(refusal) for refusal in summed.refused] == [UpdateMissing]
     assert summed.weight == 0
 
 
 def test_what_may_be_admitted_is_asked_after_the_tensors() -> None:
-    form = number_format.choose(2, B, W)
+    form = number_format.choose_number_format(2, B, W)
 
     def admit(header: object, update: Update) -> None:
         if update.client == "other":
@@ -280,13 +280,13 @@ def test_what_may_be_admitted_is_asked_after_the_tensors() -> None:
 
 @pytest.mark.parametrize("weight", [0, -1])
 def test_closing_needs_a_positive_weight(weight: int) -> None:
-    form = number_format.choose(1, B, W)
+    form = number_format.choose_number_format(1, B, W)
     with pytest.raises(ValueError, match="positive weight"):
         next_model([bytes(8 * SIZE)], encode([0] * SIZE, SPECS), SPECS, weight, form)
 
 
 def test_closing_refuses_a_partial_sum_of_another_model() -> None:
-    form = number_format.choose(1, B, W)
+    form = number_format.choose_number_format(1, B, W)
     with pytest.raises(ValueError, match="88 bytes"):
         next_model([bytes(8 * SIZE - 8)], encode([0] * SIZE, SPECS), SPECS, 1, form)
 
@@ -312,7 +312,7 @@ def test_check_values_agrees_with_arithmetic(values: list[float], bound: float) 
 
 def test_an_update_above_the_norm_is_refused_and_the_others_are_summed() -> None:
     """The norm of 3, 4 and zeros is 5. The update is read twice, and is not part of the sum."""
-    form = number_format.choose(3, B, W)
+    form = number_format.choose_number_format(3, B, W)
     long = update("long", 1, [3, 0, 0, 0, 4] + [0] * (SIZE - 5), SPECS)
     bad = update("bad", 1, [0] * (SIZE - 1) + [np.nan], SPECS)
     source = RecordingSource(encode([1] * SIZE, SPECS))
@@ -336,7 +336,7 @@ def test_the_check_reads_neighbouring_tensors_together() -> None:
     """With chunks of 5, ten tensors of one number need two requests for the check, as for the sum."""
     specs = specs_of(*[1] * 10)
     source = RecordingSource(encode([1] * 10, specs))
-    rules = UpdateRules(specs, number_format.choose(1, B, W), max_norm=4.0)
+    rules = UpdateRules(specs, number_format.choose_number_format(1, B, W), max_norm=4.0)
     summed = sum_updates([Update("c", 1, source)], rules, "examples", Pieces())
     assert summed.norms == (10**0.5,)
     assert [count for offset, count in source.reads if offset >= len(source.body) - 40] == [20] * 4
@@ -348,7 +348,7 @@ def test_the_check_reads_neighbouring_tensors_together() -> None:
 @pytest.mark.parametrize("name", ["fedavgm", "fedadagrad", "fedadam", "fedyogi"])
 def test_the_state_goes_from_round_to_round_as_if_the_model_were_one_array(name: str) -> None:
     strategy = get_strategy(StrategySettings(name=name))  # type: ignore[arg-type]
-    rng, form = np.random.default_rng(3), number_format.choose(2, B, W)
+    rng, form = np.random.default_rng(3), number_format.choose_number_format(2, B, W)
     params = rng.standard_normal(SIZE).astype(np.float32)
     expected, kept = strategy.init(params), None
     for _ in range(3):
@@ -384,7 +384,7 @@ def test_the_state_goes_from_round_to_round_as_if_the_model_were_one_array(name:
 def test_closing_refuses_another_strategys_state(
     state: dict[str, int] | None, writes: list[str], sentence: str
 ) -> None:
-    form = number_format.choose(1, B, W)
+    form = number_format.choose_number_format(1, B, W)
     sources = None if state is None else {name: MemorySource(bytes(size)) for name, size in state.items()}
     with pytest.raises(ValueError, match=sentence):
         make_next_model(

@@ -10,12 +10,12 @@ from hypothesis.extra.numpy import arrays
 
 from edgetrain.errors import UpdateNormExceeded
 from edgetrain.federated import bounds
-from edgetrain.federated.bounds import BLOCK, check_norm, norm_of
+from edgetrain.federated.bounds import BLOCK, check_norm, compute_norm
 
 
 def test_by_hand() -> None:
-    assert norm_of([np.float32([[3.0], [0.0]]), np.float32([4.0])]) == 5.0
-    assert norm_of([]) == 0.0
+    assert compute_norm([np.float32([[3.0], [0.0]]), np.float32([4.0])]) == 5.0
+    assert compute_norm([]) == 0.0
 
 
 @pytest.mark.slow
@@ -23,14 +23,14 @@ def test_by_hand() -> None:
 def test_it_is_the_euclidean_norm_and_pieces_of_whole_blocks_change_no_bit(values: np.ndarray, cut: int) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(bounds, "BLOCK", 7)
-        whole = norm_of([values])
-        assert norm_of([values[: 7 * cut], values[7 * cut :]]) == whole
+        whole = compute_norm([values])
+        assert compute_norm([values[: 7 * cut], values[7 * cut :]]) == whole
     exact = sum(float(number) ** 2 for number in values)
     assert whole == pytest.approx(sqrt(exact), rel=1e-12)
 
 
 def test_more_than_one_block() -> None:
-    assert norm_of([np.ones(BLOCK + 3, np.float32)]) == sqrt(BLOCK + 3)
+    assert compute_norm([np.ones(BLOCK + 3, np.float32)]) == sqrt(BLOCK + 3)
 
 
 def test_the_bound_is_allowed_and_more_is_refused() -> None:

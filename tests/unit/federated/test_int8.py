@@ -13,9 +13,9 @@ from edgetrain.errors import InvalidRunInput, UpdateDtypeDiffers, UpdateNamesDif
 from edgetrain.federated import weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.federated.protocol.formats import Int8, Plain, rules_of
-from edgetrain.federated.protocol.int8 import SCALES, scale_of
-from edgetrain.federated.sums.aggregation import Update, add_scaled, open_good
+from edgetrain.federated.protocol.formats import Int8, Plain, make_update_rules
+from edgetrain.federated.protocol.int8 import SCALES, choose_scale
+from edgetrain.federated.sums.aggregation import Update, add_scaled, open_valid_updates
 from edgetrain.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.programs import SPEC as TOY
 from tests.helpers.fakes.updates import Pieces, flat, specs_of
@@ -24,7 +24,7 @@ from tests.helpers.rounds.federation import RUN, Federation, put_data, put_progr
 
 SPEC = TOY.model_copy(update={"weights": specs_of(70_000, 5, 0, 300), "statistics": ("w1",)})
 BASE = "ab" * 32
-RULES = rules_of(TERMS, SPEC, BASE)
+RULES = make_update_rules(TERMS, SPEC, BASE)
 
 
 def delta_of(seed):
@@ -48,7 +48,7 @@ def decoded(body):
 
 @pytest.mark.parametrize(("largest", "scale"), [(127, 1), (127.001, 2), (63.5, 0.5), (8, 0.125), (0, 2.0**-100)])
 def test_the_scale_is_the_smallest_power_of_two_that_has_room(largest, scale):
-    assert scale_of(largest) == scale
+    assert choose_scale(largest) == scale
 
 
 def test_an_update_has_a_quarter_of_the_bytes():
@@ -60,9 +60,9 @@ def test_an_update_has_a_quarter_of_the_bytes():
 
 def test_rounding_is_unbiased_and_statistics_are_not_rounded():
     delta = delta_of(0)
-    delta["w0"][1:] = 0.3 * scale_of(abs(delta["w0"][0]))
+    delta["w0"][1:] = 0.3 * choose_scale(abs(delta["w0"][0]))
     delta["w3"][:] = -8
-    numbers, step = decoded(encoded(delta)), scale_of(abs(delta["w0"][0]))
+    numbers, step = decoded(encoded(delta)), choose_scale(abs(delta["w0"][0]))
     assert set(numbers[1:70_000] / step) == {0, 1}
     assert numbers[1:70_000].mean() / step == pytest.approx(0.3, abs=0.006)  # 3.5 standard errors
     assert np.array_equal(numbers[70_000:70_005], delta["w1"])
@@ -79,7 +79,7 @@ def test_the_rounding_follows_from_the_seed_and_the_client():
 @pytest.mark.parametrize(("start", "count"), [(0, 70_305), (69_990, 12), (70_003, 100), (70_304, 1)])
 def test_any_range_can_be_read(start, count):
     body, into = encoded(delta_of(0)), np.empty(count, np.float32)
-    open_good([Update("a", 3, MemorySource(body))], RULES)[0]["a"].read(start, into)
+    open_valid_updates([Update("a", 3, MemorySource(body))], RULES)[0]["a"].read(start, into)
     assert np.array_equal(into, decoded(body)[start : start + count])
 
 

@@ -29,11 +29,11 @@ def by_decomposition(matrix):
 @pytest.mark.parametrize("size", [1e-30, 1.0, 1e30])
 def test_the_direction_follows_the_singular_values_whatever_the_size(shape, size):
     matrix = np.random.default_rng(0).standard_normal(shape) * size
-    np.testing.assert_allclose(orthogonal.direction(matrix), by_decomposition(matrix), atol=1e-3)
+    np.testing.assert_allclose(orthogonal.orthogonalise_momentum(matrix), by_decomposition(matrix), atol=1e-3)
 
 
 def test_a_momentum_of_zero_gives_no_step():
-    assert not orthogonal.direction(np.zeros((16, 20))).any()
+    assert not orthogonal.orthogonalise_momentum(np.zeros((16, 20))).any()
 
 
 @pytest.mark.parametrize("rank", [1, 64])
@@ -41,7 +41,10 @@ def test_the_bits_do_not_depend_on_the_order_in_which_products_are_added(rank):
     rng = np.random.default_rng(1)
     matrix = rng.standard_normal((64, rank)) @ rng.standard_normal((rank, 700))
     shuffled = np.ix_(rng.permutation(64), rng.permutation(700))
-    assert orthogonal.direction(matrix[shuffled]).tobytes() == orthogonal.direction(matrix)[shuffled].tobytes()
+    assert (
+        orthogonal.orthogonalise_momentum(matrix[shuffled]).tobytes()
+        == orthogonal.orthogonalise_momentum(matrix)[shuffled].tobytes()
+    )
 
 
 def test_kernels_take_muons_steps_and_other_weights_adams_also_beyond_a_chunk(monkeypatch):
@@ -49,7 +52,7 @@ def test_kernels_take_muons_steps_and_other_weights_adams_also_beyond_a_chunk(mo
     monkeypatch.setattr(next_model, "BLOCK", 30)
     shapes = {"bias": (16,), "depthwise": (3, 3, 16, 1), "kernel": (3, 3, 4, 16), "narrow": (40, 15)}
     specs = [TensorSpec(name=name, shape=shape) for name, shape in shapes.items()]
-    rng, form = np.random.default_rng(2), number_format.choose(2, B, W)
+    rng, form = np.random.default_rng(2), number_format.choose_number_format(2, B, W)
     wanted = {name: rng.standard_normal(shape).astype(np.float32) for name, shape in shapes.items()}
     model, state, first, second = weights.encode(wanted), None, dict.fromkeys(shapes, 0), dict.fromkeys(shapes, 1e-12)
     for _ in range(3):

@@ -7,13 +7,13 @@ from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import StrategySettings
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
 from edgetrain.federated.strategies import FedAvgM, Sums, get_strategy, state_names
-from edgetrain.federated.strategies.custom import MOST_BYTES, own_strategy, settings_of
+from edgetrain.federated.strategies.custom import MAX_BYTES, load_custom_strategy, read_strategy_settings
 from edgetrain.federated.strategies.trial import try_strategy
 from tests.helpers.own_strategies import BODY, MOMENTUM, RETURNS, STATELESS, WITHOUT_RATE
 
 
 def test_it_gives_the_same_result_as_the_built_in_one():
-    own = own_strategy(MOMENTUM.encode(), {"fading": 0.5, "server_learning_rate": 0.25})
+    own = load_custom_strategy(MOMENTUM.encode(), {"fading": 0.5, "server_learning_rate": 0.25})
     rng, built_in = np.random.default_rng(1), FedAvgM(server_learning_rate=0.25, momentum=0.5)
     params = rng.standard_normal(9).astype(np.float32)
     states = own.init(params), built_in.init(params)
@@ -23,18 +23,20 @@ def test_it_gives_the_same_result_as_the_built_in_one():
         np.testing.assert_array_equal(mine, wanted)
         params, states = mine, (first, second)
     try_strategy(own)
-    assert settings_of(own) == {"server_learning_rate": 0.25, "fading": 0.5}
+    assert read_strategy_settings(own) == {"server_learning_rate": 0.25, "fading": 0.5}
 
 
 def test_a_runs_input_names_it_by_its_content():
     settings = StrategySettings(name="own", code="a" * 64, settings={"fading": 0.5})
     strategy = get_strategy(settings, 0.125, MOMENTUM.encode())
-    assert settings_of(strategy) == {"server_learning_rate": 0.125, "fading": 0.5}
+    assert read_strategy_settings(strategy) == {"server_learning_rate": 0.125, "fading": 0.5}
     assert state_names(strategy) == ("m",)
 
 
 def test_a_strategy_without_a_learning_rate_gets_none():
-    assert settings_of(own_strategy(WITHOUT_RATE.encode(), {"server_learning_rate": 0.5})) == {"fading": 0.9}
+    assert read_strategy_settings(load_custom_strategy(WITHOUT_RATE.encode(), {"server_learning_rate": 0.5})) == {
+        "fading": 0.9
+    }
 
 
 @pytest.mark.parametrize(
@@ -47,7 +49,7 @@ def test_a_strategy_without_a_learning_rate_gets_none():
         ("\n1 / 0", "mine.py, line 2: ZeroDivisionError: division by zero"),
         ("import scipy.stats", "imports scipy: expected only numpy and"),
         ("from . import beside", "imports a module next to it: expected only numpy and"),
-        ("#" * (MOST_BYTES + 1), "has 100,001 bytes: expected at most 100,000"),
+        ("#" * (MAX_BYTES + 1), "has 100,001 bytes: expected at most 100,000"),
         (MOMENTUM + "\n    other: float = 'x'\n", "other is 'x': expected a number"),
         (STATELESS + RETURNS + "params", "apply returns ndarray: expected (params, state)"),
         (
@@ -64,9 +66,9 @@ def test_a_strategy_without_a_learning_rate_gets_none():
 )
 def test_what_is_no_strategy_is_refused_with_the_reason(code, why):
     def taken():
-        strategy = own_strategy(code.encode(), {}, "mine.py")
+        strategy = load_custom_strategy(code.encode(), {}, "mine.py")
         try_strategy(strategy)
-        return settings_of(strategy)
+        return read_strategy_settings(strategy)
 
     with pytest.raises(StrategyInvalid) as refused:
         taken()
@@ -76,7 +78,7 @@ def test_what_is_no_strategy_is_refused_with_the_reason(code, why):
 
 def test_a_setting_that_it_does_not_have_is_refused():
     with pytest.raises(StrategyInvalid, match=r"no setting 'fadin': expected one of server_learning_rate, fading"):
-        own_strategy(MOMENTUM.encode(), {"fadin": 0.5})
+        load_custom_strategy(MOMENTUM.encode(), {"fadin": 0.5})
 
 
 @pytest.mark.parametrize("given", [{"name": "own"}, {"name": "fedavg", "code": "a" * 64}, {"settings": {"a": 1}}])

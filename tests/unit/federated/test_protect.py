@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
-from edgetrain.federated.bounds import norm_of
+from edgetrain.federated.bounds import compute_norm
 from edgetrain.federated.privacy import private_sums
 from edgetrain.federated.privacy.clipping import CLIPPED_FRACTION
 from edgetrain.federated.privacy.noise import discrete_gaussian
@@ -25,7 +25,7 @@ def test_chunks_change_nothing(clip_norm: float, monkeypatch: pytest.MonkeyPatch
     privacy = ClientPrivacy(clip_norm=clip_norm, noise_multiplier=0.1)
     sent = private_sums.privatize_update(delta, SPECS, (), privacy, FORMAT, SEED)
 
-    scale, step = min(1.0, CLIPPED_FRACTION * clip_norm / norm_of(delta.values())), 2.0**-FORMAT.fraction_bits
+    scale, step = min(1.0, CLIPPED_FRACTION * clip_norm / compute_norm(delta.values())), 2.0**-FORMAT.fraction_bits
     clipped = (numbers.astype(np.float64) * scale).astype(np.float32).astype(np.float64)
     noise = discrete_gaussian(SEED, 0, 42, compute_noise_deviation(clip_norm, 0.1, FORMAT, 42))
     expected = ((np.rint(clipped / step) + noise) * step).astype(np.float32)

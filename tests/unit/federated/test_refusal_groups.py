@@ -1,7 +1,7 @@
 """Group refused clients by cause."""
 
 from edgetrain.contracts import Refusal
-from edgetrain.federated.refusal_groups import causes_of
+from edgetrain.federated.refusal_groups import group_by_cause
 
 
 def refusal(client: str, error: str, message: str) -> Refusal:
@@ -15,9 +15,9 @@ def test_the_most_frequent_cause_comes_first_with_its_count() -> None:
         refusal("c", "TrainingFailed", "MemoryError: too large"),
         refusal("d", "UpdateNormExceeded", "the norm is 13"),
     ]
-    assert [str(cause) for cause in causes_of(refused)] == [
+    assert [str(cause) for cause in group_by_cause(refused)] == [
         "2 clients refused, UpdateNormExceeded: the norm is 12 (b, d)",
         "1 client refused, TrainingFailed: DataInvalid: a.safetensors is damaged (a)",
         "1 client refused, TrainingFailed: MemoryError: too large (c)",
     ]
-    assert causes_of([]) == []
+    assert group_by_cause([]) == []

@@ -17,13 +17,13 @@ from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.strategies import FedAvg, get_rule, get_strategy
 from edgetrain.federated.sums import combining
 from edgetrain.federated.sums.aggregation import UpdateRules
-from edgetrain.federated.sums.combining import Ranges, combine_updates
-from edgetrain.federated.sums.distances import inner_products, squared_distances
-from edgetrain.federated.sums.number_format import choose
+from edgetrain.federated.sums.combining import ConcatenatedSource, combine_updates
+from edgetrain.federated.sums.distances import compute_inner_products, compute_squared_distances
+from edgetrain.federated.sums.number_format import choose_number_format
 from tests.helpers.fakes.updates import Pieces, specs_of, update
 
 NAMES = sorted(ROBUST_RULES)
-FORMAT = choose(32, 8.0, 2**20)
+FORMAT = choose_number_format(32, 8.0, 2**20)
 
 
 def combine(name, deltas, parameters=None, *, clients=None, specs=None, statistics=(), **own):
@@ -160,8 +160,8 @@ def test_distances_are_exact(deltas, bits):
     rows = np.array(deltas, np.float32)
     whole = [[int(np.rint(float(value) * 2.0**bits)) for value in row] for row in rows]
     products = [[sum(a * b for a, b in zip(one, other, strict=True)) for other in whole] for one in whole]
-    assert inner_products(rows, bits).tolist() == products
-    found = squared_distances([rows[:, :2], rows[:, 2:]], len(rows), bits)
+    assert compute_inner_products(rows, bits).tolist() == products
+    found = compute_squared_distances([rows[:, :2], rows[:, 2:]], len(rows), bits)
     for i, one in enumerate(whole):
         for j, other in enumerate(whole):
             exact = sum((a - b) ** 2 for a, b in zip(one, other, strict=True))
@@ -176,7 +176,7 @@ def test_statistics_get_the_median_and_do_not_count_as_distance():
 
 
 def test_ranges_are_read_as_one():
-    ranges = Ranges([MemorySource(b"abc"), MemorySource(b""), MemorySource(b"defg")])
+    ranges = ConcatenatedSource([MemorySource(b"abc"), MemorySource(b""), MemorySource(b"defg")])
     for start in range(7):
         for stop in range(start, 8):
             into = bytearray(stop - start)

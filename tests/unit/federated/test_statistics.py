@@ -16,7 +16,7 @@ from edgetrain.federated.sums import number_format
 from edgetrain.federated.sums.aggregation import UpdateRules, check_update, sum_updates
 from tests.helpers.fakes.updates import Pieces, encode, flat, specs_of, update
 
-FORMAT = number_format.choose(2, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
+FORMAT = number_format.choose_number_format(2, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
 SPECS = specs_of(2, 3, 2)
 STATISTICS = ("w1",)
 BASE = [1, 2, 100, 200, 300, 3, 4]

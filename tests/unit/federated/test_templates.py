@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import FrozenWeight, TaskSpec
 from edgetrain.errors import ProgramInvalid
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from tests.helpers.fakes.programs import SPEC
 
 KERNEL, BIAS = np.arange(6, dtype=np.float32).reshape(3, 2), np.array([7, 8], np.float32)
@@ -18,7 +18,7 @@ def placed(*places: FrozenWeight) -> TaskSpec:
 
 
 def test_each_weight_is_at_its_position() -> None:
-    made = frozen_with(b"abcde", placed(*PLACES), {"kernel": KERNEL, "bias": BIAS})
+    made = fill_template(b"abcde", placed(*PLACES), {"kernel": KERNEL, "bias": BIAS})
     numbers = np.array([0, 2, 4, 1, 3, 5], "<f4")
     assert made == b"ab" + BIAS.astype("<f4").tobytes() + b"cd" + numbers.tobytes() + b"e"
 
@@ -36,9 +36,9 @@ def test_each_weight_is_at_its_position() -> None:
 )
 def test_what_does_not_fit_is_named(template, places, weights, words) -> None:
     with pytest.raises(ProgramInvalid, match=words):
-        frozen_with(template, placed(*places), {"kernel": KERNEL, "bias": BIAS, **weights})
+        fill_template(template, placed(*places), {"kernel": KERNEL, "bias": BIAS, **weights})
 
 
 def test_a_missing_weight_is_named() -> None:
     with pytest.raises(ProgramInvalid, match="weight bias is missing"):
-        frozen_with(b"abcde", placed(*PLACES), {"kernel": KERNEL})
+        fill_template(b"abcde", placed(*PLACES), {"kernel": KERNEL})

@@ -24,7 +24,7 @@ from edgetrain.errors import (
     WrongNumExamples,
 )
 from edgetrain.federated import weights
-from edgetrain.federated.headers import FIRST_BYTES, Header, check_metadata, check_tensors, read_header
+from edgetrain.federated.headers import FIRST_READ_BYTES, Header, check_metadata, check_tensors, read_header
 from tests.helpers.fakes.updates import RecordingSource
 
 SPECS = (TensorSpec(name="kernel", shape=(2, 3)), TensorSpec(name="bias", shape=(3,)))
@@ -166,21 +166,21 @@ def test_a_file_of_another_length_is_refused(name: str) -> None:
 @pytest.mark.parametrize("claimed_size", [None, 2**64])
 def test_an_enormous_header_is_never_read(length: int, claimed_size: int | None) -> None:
     """Only the first bytes are read, and no memory is allocated by their claims, even if the store claims the same size."""
-    source = RecordingSource(length.to_bytes(8, "little") + bytes(FIRST_BYTES), claimed_size)
+    source = RecordingSource(length.to_bytes(8, "little") + bytes(FIRST_READ_BYTES), claimed_size)
     with pytest.raises(UpdateMalformed, match=str(length)):
         read_header(source)
-    assert source.reads == [(0, FIRST_BYTES)]
+    assert source.reads == [(0, FIRST_READ_BYTES)]
 
 
 def test_a_header_is_one_read_and_a_long_one_two() -> None:
-    data = np.zeros(FIRST_BYTES, np.float32)
+    data = np.zeros(FIRST_READ_BYTES, np.float32)
     short, long = (
-        RecordingSource(weights.encode({"kernel": data}, {"note": "x" * length})) for length in (1, FIRST_BYTES)
+        RecordingSource(weights.encode({"kernel": data}, {"note": "x" * length})) for length in (1, FIRST_READ_BYTES)
     )
     read_header(short)
-    assert short.reads == [(0, FIRST_BYTES)]
+    assert short.reads == [(0, FIRST_READ_BYTES)]
     begin = read_header(long).tensors[0].begin
-    assert long.reads == [(0, FIRST_BYTES), (FIRST_BYTES, begin - FIRST_BYTES)]
+    assert long.reads == [(0, FIRST_READ_BYTES), (FIRST_READ_BYTES, begin - FIRST_READ_BYTES)]
 
 
 # --- fuzzing ---------------------------------------------------------------------------------------------------
@@ -268,7 +268,7 @@ def test_other_tensors_are_refused_by_name(
     assert caught.value.client == "c"
 
 
-EXPECTED = weights.update_metadata(run_id="r", round_number=3, client="c", base_sha256="f" * 64, num_examples=17)
+EXPECTED = weights.make_update_metadata(run_id="r", round_number=3, client="c", base_sha256="f" * 64, num_examples=17)
 
 
 @pytest.mark.parametrize(
@@ -293,7 +293,7 @@ def test_an_update_must_be_made_for_this_round(field: str, value: str | None, er
 
 
 def test_buffers_share_the_memory_of_their_tensors() -> None:
-    buffers = weights.buffers(TENSORS, {"round": "1"})
+    buffers = weights.encode_as_buffers(TENSORS, {"round": "1"})
     assert b"".join(buffers) == GOOD
     _, kernel, _ = buffers
     assert np.shares_memory(np.asarray(kernel), TENSORS["kernel"])
@@ -301,7 +301,7 @@ def test_buffers_share_the_memory_of_their_tensors() -> None:
 
 def test_views_are_the_decoded_tensors_in_the_files_memory() -> None:
     body = weights.encode({**TENSORS, "scalar": np.array(2, np.int32), "empty": np.zeros((0, 2), np.float32)})
-    views, decoded = weights.views(body), weights.decode(body)
+    views, decoded = weights.decode_as_views(body), weights.decode(body)
     assert list(views) == list(decoded)
     for name, view in views.items():
         np.testing.assert_array_equal(view, decoded[name], strict=True)
@@ -310,11 +310,13 @@ def test_views_are_the_decoded_tensors_in_the_files_memory() -> None:
 
 
 def test_a_tensor_after_an_odd_number_of_bytes_is_aligned() -> None:
-    labels = weights.views(weights.encode({"x": np.ones(3, np.uint8), "y": np.arange(3, dtype=np.int32)}))["y"]
+    labels = weights.decode_as_views(weights.encode({"x": np.ones(3, np.uint8), "y": np.arange(3, dtype=np.int32)}))[
+        "y"
+    ]
     assert (labels.tolist(), labels.flags.aligned, labels.flags.writeable) == ([0, 1, 2], True, False)
 
 
 @pytest.mark.parametrize("body", [b"", b"nonsense", GOOD[:-1], file({"a": entry("F16", (2,))}, bytes(4))])
 def test_views_refuse_other_files(body: bytes) -> None:
     with pytest.raises(DataInvalid, match=r"not a safetensors file|tensor a is F16"):
-        weights.views(body)
+        weights.decode_as_views(body)

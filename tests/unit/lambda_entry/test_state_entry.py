@@ -153,7 +153,7 @@ def test_each_client_has_its_own_session_and_all_share_boto3_clients(
 
     monkeypatch.setattr(boto3.Session, "client", watched)
     for client in ("c3", "c4", "c3"):
-        stores = clients.stores_of("r", client)
+        stores = clients.open_stores("r", client)
         assert stores.runs.get("runs/r/run.json") == b"{}"
         assert stores.state_table.receipt("r", 1, client) is None
     asked = [token for _, token in sent]

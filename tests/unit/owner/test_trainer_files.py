@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.errors import ApiUnavailable
-from edgetrain.federated.protocol.features import program_features
+from edgetrain.federated.protocol.features import list_program_features
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.trainer_files import STEP, built_from, trainer_in
 from tests.helpers.trainers.owner import Owner
@@ -91,5 +91,5 @@ def test_a_server_that_outlives_its_copy_restores_a_file_from_the_new_one(owner:
 @pytest.mark.parametrize("owner", ["device"], indirect=True)
 def test_earlier_clients_get_no_work_with_files_and_no_field_for_them(owner: Owner, tmp_path: Path) -> None:
     specs = (built_from(file).spec for file in (tmp_path / "app/toy.py", trainer_in(tmp_path / "plain", "")))
-    assert list(map(program_features, specs)) == [("trainer_2",), ()]
+    assert list(map(list_program_features, specs)) == [("trainer_2",), ()]
     assert "files" not in owner.client.cloud.open_round().model_dump()

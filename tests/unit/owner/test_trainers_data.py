@@ -12,7 +12,7 @@ from edgetrain.contracts import Invitation, InvitedTask, Measuring
 from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.device.data import DataFolder
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.federated.protocol.features import program_features
+from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.helpers.devices.machines import Client
@@ -206,5 +206,7 @@ def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
 
 def test_clients_of_the_first_trainers_get_no_work_that_they_would_misread(tmp_path: Path) -> None:
     arrays = "example_shape, labels = (3,), range(2)\nevaluate = lambda weights, x, y: {}\ntrain = lambda weights, x, y, %s: 0\n"
-    features = [program_features(built_reader(tmp_path, more).spec) for more in ("", arrays % "round", arrays % "seed")]
-    assert [*features, program_features(SPEC)] == [("trainer_2",), ("trainer_2",), (), ()]
+    features = [
+        list_program_features(built_reader(tmp_path, more).spec) for more in ("", arrays % "round", arrays % "seed")
+    ]
+    assert [*features, list_program_features(SPEC)] == [("trainer_2",), ("trainer_2",), (), ()]

@@ -15,11 +15,11 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.errors import InputInvalid, ModelDiverged, SelfTestFailed, UsageError
-from edgetrain.prediction.answers import answers_in
-from edgetrain.prediction.interfaces import interface_of
-from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.prediction.answers import parse_answers
+from edgetrain.prediction.interfaces import describe_interface
+from edgetrain.prediction.made_up_inputs import make_self_test
 from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.raw_inputs import mark_of_arrays
+from edgetrain.prediction.raw_inputs import make_from_arrays_entry
 from edgetrain.prediction.reading import read_body
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.tasks.builtin import objects
@@ -44,7 +44,9 @@ def ask(predictor, body, media_type="application/json"):
     sent = body if isinstance(body, bytes) else json.dumps({"instances": body}).encode()
     answers = predictor.predict(read_body(predictor, sent, media_type))
     PredictionsReply.model_validate_json(json.dumps(answers.reply(), allow_nan=False))
-    np.testing.assert_allclose(answers_in(predictor.interface, answers.documents()).values, answers.values, atol=1e-5)
+    np.testing.assert_allclose(
+        parse_answers(predictor.interface, answers.to_documents()).values, answers.values, atol=1e-5
+    )
     return answers
 
 
@@ -162,7 +164,7 @@ def test_input_that_overflows_is_the_callers_fault_and_other_nan_the_models(tmp_
         ask(Predictor(write_version(tmp_path, spec, [[math.nan]])), [[1]])
 
 
-def test_pictures_are_scaled_as_in_training_also_with_16_bits(tmp_path):
+def test_images_are_scaled_as_in_training_also_with_16_bits(tmp_path):
     spec = spec_for((2, 2, 1), tuple("abcd"), "regression", x_range=[0, 256])
     predictor = Predictor(write_version(tmp_path / "model", spec, np.eye(4)))
     coloured, deep = png(np.full((9, 5, 3), (30, 60, 0), np.uint8)), png(np.full((3, 3), 384, np.uint16))
@@ -181,8 +183,8 @@ def test_pictures_are_scaled_as_in_training_also_with_16_bits(tmp_path):
         ({"from_arrays": True}, "arrays"),
     ],
 )
-def test_pictures_are_taken_only_if_the_scale_of_pixels_is_known(preprocessing, takes):
-    assert interface_of(spec_for((8, 8, 1), ("a", "b"), **preprocessing)).takes == takes
+def test_images_are_taken_only_if_the_scale_of_pixels_is_known(preprocessing, takes):
+    assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **preprocessing)).takes == takes
 
 
 @pytest.mark.parametrize("steps", [(), (50,)])
@@ -197,7 +199,7 @@ def test_the_most_instances_have_a_reply_that_fits(tmp_path, steps):
 def test_a_detector_is_one_case(tmp_path):
     for name, body in objects.pretrained_files().items():
         (tmp_path / name).write_bytes(body)
-    (answer,) = ask(Predictor(tmp_path), objects.golden_picture(), "image/jpeg").documents()
+    (answer,) = ask(Predictor(tmp_path), objects.golden_picture(), "image/jpeg").to_documents()
     _, score, *box = objects.GOLDEN.detections[0]
     assert answer["objects"][0] == {
         "label": "Cat",
@@ -214,7 +216,7 @@ def test_a_detector_is_one_case(tmp_path):
 def test_a_version_has_to_repeat_its_published_answer(tmp_path):
     spec, matrix = spec_for((300,), ("a", "b")), np.random.default_rng(0).normal(size=(300, 2))
     write_version(tmp_path, spec, matrix)
-    (tmp_path / keys.SELF_TEST_FILE).write_bytes(self_test_of((tmp_path / keys.MODEL_FILE).read_bytes(), spec))
+    (tmp_path / keys.SELF_TEST_FILE).write_bytes(make_self_test((tmp_path / keys.MODEL_FILE).read_bytes(), spec))
     assert load_tested(write_version(tmp_path, spec, matrix * 1.0001), None).interface.task == "pumps"
     with pytest.raises(SelfTestFailed, match="number 0 of the answer is"):
         load_tested(write_version(tmp_path, spec, matrix[:, ::-1]), None)
@@ -229,7 +231,7 @@ def test_a_version_without_a_test_has_to_give_finite_answers_for_its_classes(tmp
     for matrix, message in (([[1, math.nan]], "not finite"), ([[1, 2, 3]], "3 numbers: expected 2")):
         with pytest.raises(SelfTestFailed, match=message):
             load_tested(write_version(tmp_path, spec, matrix), None)
-    assert self_test_of(b"[[1, NaN]]", spec) is None
+    assert make_self_test(b"[[1, NaN]]", spec) is None
 
 
 def test_programs_give_rows_in_any_form(tmp_path):
@@ -267,4 +269,4 @@ def test_an_import_of_arrays_is_recorded(kind, takes):
     spec, index = spec_for((8, 8, 1), ("a", "b")), DataIndex.without_data("pumps")
     if kind != "sites":
         index = index.model_copy(update={"dataset_id": "d1", "source": {"kind": kind}})
-    assert interface_of(spec_for((8, 8, 1), ("a", "b"), **mark_of_arrays(spec, index))).takes == takes
+    assert describe_interface(spec_for((8, 8, 1), ("a", "b"), **make_from_arrays_entry(spec, index))).takes == takes

@@ -9,7 +9,7 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.errors import DataInvalid, SelfTestFailed
-from edgetrain.prediction.self_test import golden_test, load_tested
+from edgetrain.prediction.self_test import load_tested, make_golden_test
 from edgetrain.tasks.builtin import objects
 
 
@@ -26,7 +26,7 @@ def test_the_first_detector_passes(folder: Path):
 
 
 def test_a_test_is_made_from_the_detections(folder: Path):
-    made = golden_test(folder, keys.GOLDEN_FILE)
+    made = make_golden_test(folder, keys.GOLDEN_FILE)
     assert made.picture == keys.GOLDEN_FILE
     assert made.detections[0] == pytest.approx(objects.GOLDEN.detections[0], abs=0.001)
     load_tested(folder, made)
@@ -38,10 +38,10 @@ def grey(path: Path) -> None:
     path.write_bytes(written.getvalue())
 
 
-def test_a_picture_in_which_nothing_is_found_makes_no_test(folder: Path):
+def test_an_image_in_which_nothing_is_found_makes_no_test(folder: Path):
     grey(folder / keys.GOLDEN_FILE)
     with pytest.raises(DataInvalid, match="expected another image"):
-        golden_test(folder, keys.GOLDEN_FILE)
+        make_golden_test(folder, keys.GOLDEN_FILE)
 
 
 def changed(**fields):

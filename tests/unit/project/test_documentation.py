@@ -186,7 +186,7 @@ def test_the_page_of_commands_is_current() -> None:
 
 #: Names keep the word: anything in backticks, an option and a header.
 NAME = re.compile(r"`[^`\n]*`|--pictures|X-Picture-Id")
-PICTURE = re.compile(r"\bpictures?\b", re.I)
+IMAGE = re.compile(r"\bpictures?\b", re.I)
 #: The keys of OpenAPI and JSON Schema that hold prose. A `title` is made from a field's name.
 PROSE_KEYS = {"description", "summary", "message"}
 #: Texts of the built-in detectors. A stored program has the checksum of its task's source, so these are not edited for a word.
@@ -212,13 +212,13 @@ def prose_of_json(value: Any, key: str = "") -> Iterator[str]:
         yield value
 
 
-def lines_with_picture(name: str, text: str) -> list[str]:
+def lines_with_image(name: str, text: str) -> list[str]:
     prose = "\n".join(prose_of_json(json.loads(text))) if name.endswith(".json") else FENCE.sub("", text)
-    return [line for line in prose.splitlines() if PICTURE.search(IN_SOURCES_OF_TASKS.sub("", NAME.sub("", line)))]
+    return [line for line in prose.splitlines() if IMAGE.search(IN_SOURCES_OF_TASKS.sub("", NAME.sub("", line)))]
 
 
-def test_the_generated_references_say_image_and_not_picture() -> None:
-    found = [(name, line) for name in REFERENCES for line in lines_with_picture(name, (ROOT / name).read_text())]
+def test_the_generated_references_say_image_and_not_image() -> None:
+    found = [(name, line) for name in REFERENCES for line in lines_with_image(name, (ROOT / name).read_text())]
     assert found == []
 
 
@@ -235,7 +235,7 @@ def test_the_generated_references_say_image_and_not_picture() -> None:
     ],
 )
 def test_the_word_is_found_in_prose_and_not_in_names(name: str, text: str, expected: list[str]) -> None:
-    assert lines_with_picture(name, text) == expected
+    assert lines_with_image(name, text) == expected
 
 
 # --- links

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.reporting.bars import whole_ticks
-from edgetrain.reporting.charts import MOST_POINTS, Band, Chart, Line, Scale, draw, thinned, ticks
+from edgetrain.reporting.charts import MAX_POINTS, Band, Chart, Line, Scale, draw, thinned, ticks
 from edgetrain.reporting.numbers import dollars, duration, metric, plain, price, size
 
 NUMBERS = st.floats(-1e6, 1e6)
@@ -39,11 +39,11 @@ def test_a_scale_puts_the_ends_at_the_ends() -> None:
     assert (scale.at(1), scale.at(11), scale.at(21)) == (46, 187, 328)
 
 
-@given(count=st.integers(0, 5 * MOST_POINTS))
+@given(count=st.integers(0, 5 * MAX_POINTS))
 def test_many_points_are_thinned_and_the_ends_kept(count: int) -> None:
     points = [(float(number), 0.5) for number in range(count)]
     kept = thinned(points)
-    assert len(kept) <= MOST_POINTS + 1
+    assert len(kept) <= MAX_POINTS + 1
     assert (kept[:1], kept[-1:]) == (points[:1], points[-1:])
 
 

@@ -10,7 +10,7 @@ from edgetrain.contracts import EvaluatedRound, RunRecord
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting import planning
 from edgetrain.reporting.costs import CostLine, cost_of
-from edgetrain.rounds.budget import cost_of_round
+from edgetrain.rounds.budget import compute_running_cost
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.support.function_memory import FunctionMemory
@@ -131,7 +131,7 @@ def test_the_training_time_of_a_device_is_not_priced() -> None:
         device = sealed.accepted[0].model_copy(update={"kind": "device", "seconds": seconds})
         changed = sealed.model_copy(update={"accepted": (device, *sealed.accepted[1:])})
         world.runs.put(keys.sealed_round(RUN, 1), changed.model_dump_json().encode())
-        budgeted = cost_of_round(world.stores, run, world.closed(), world.now).round_dollars
+        budgeted = compute_running_cost(world.stores, run, world.closed(), world.now).round_dollars
         found.append((lines(world, "TrainClient")[0].dollars, budgeted))
     assert found[1] == pytest.approx(found[0])
     assert min(found[0]) > 0

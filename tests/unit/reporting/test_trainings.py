@@ -44,7 +44,7 @@ def test_a_promoted_version_has_its_scores_next_to_the_live_ones() -> None:
     assert "edgetrain train --task detection --epochs 12" in text
 
 
-def test_a_poor_detector_has_a_warning_its_classes_and_its_worst_pictures() -> None:
+def test_a_poor_detector_has_a_warning_its_classes_and_its_worst_images() -> None:
     trained = promoted()
     crowded = SeenPicture(row=2, truths=((1, 1, 0, 0, 1, 1),) * 5, found=(), missed=5, wrong=0)
     score(trained, quality=AQUARIUM, pictures=(crowded,))
@@ -120,18 +120,18 @@ def test_no_input_becomes_markup() -> None:
     assert page.text.count("<script>alert(1)</script>") >= 6
 
 
-def test_pictures_that_are_gone_are_left_out() -> None:
+def test_images_that_are_gone_are_left_out() -> None:
     trained = promoted()
     test = read_training_facts(trained.stores, trained.jobs, ID).data.test.key
     del trained.stores.data.objects[test]  # type: ignore[attr-defined]
     assert "Detections" not in page_of(trained, shown=0).text
 
 
-def test_a_png_is_the_picture() -> None:
+def test_a_png_is_the_image() -> None:
     drawn = np.random.default_rng(0).integers(0, 256, (5, 7, 3), np.uint8)
-    for picture in (drawn, pictures(1)[0]):
-        with Image.open(io.BytesIO(png(picture))) as opened:
-            assert np.array_equal(np.asarray(opened), picture)
+    for image in (drawn, pictures(1)[0]):
+        with Image.open(io.BytesIO(png(image))) as opened:
+            assert np.array_equal(np.asarray(opened), image)
 
 
 def test_the_command_is_the_training() -> None:

@@ -9,7 +9,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.errors import DataInvalid, ObjectNotFound, UpdateLate
 from edgetrain.federated import weights
-from edgetrain.rounds.close_round import mean_loss
+from edgetrain.rounds.close_round import average_train_loss
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.stores import MemoryStore, MemoryWriter
 from tests.helpers.fakes.updates import RecordingSource
@@ -245,6 +245,6 @@ def test_the_loss_of_a_round(sealed: Federation) -> None:
     a = first.model_copy(update={"loss": 2.0, "num_examples": 3})
     b = second.model_copy(update={"loss": 1.0, "num_examples": 1})
     silent = second.model_copy(update={"loss": None, "num_examples": 100})
-    assert mean_loss([a, b, silent]) == 1.75
-    assert mean_loss([silent]) is None
-    assert mean_loss([]) is None
+    assert average_train_loss([a, b, silent]) == 1.75
+    assert average_train_loss([silent]) is None
+    assert average_train_loss([]) is None

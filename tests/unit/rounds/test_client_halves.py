@@ -210,7 +210,7 @@ def test_a_client_that_is_lost_between_its_state_and_its_update_does_the_same_ag
     for number in range(1, ROUNDS + 1):
         made.select(number)
         with monkeypatch.context() as patch:
-            patch.setattr("edgetrain.rounds.train_client._store", killed)
+            patch.setattr("edgetrain.rounds.train_client._store_update", killed)
             with pytest.raises(KeyboardInterrupt):
                 made.train(made.cohort(number)[:1], number)
         made.train(made.cohort(number), number)

@@ -28,12 +28,12 @@ from edgetrain.errors import InvalidRunInput, QuorumNotReached, RequestRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.federated.protocol.features import METRICS
-from edgetrain.federated.sums.tallies import encoded, sum_of
+from edgetrain.federated.sums.tallies import pack_tally, sum_tallies
 from edgetrain.history.rounds import RunHistory
 from edgetrain.judging.verdicts import verdict_on
 from edgetrain.rounds.evaluate_model import evaluate_model
 from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.rounds.publish_model import _thresholds, publish_model
+from edgetrain.rounds.publish_model import _resolve_thresholds, publish_model
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.rounds.write_report import write_report
 from edgetrain.runtime.metrics import tallies
@@ -160,7 +160,7 @@ def test_each_model_gets_the_metrics_of_all_test_examples_and_the_run_can_go_on(
         tuple(THREE),
     )
     stored = fleet.record(keys.tally(RUN, 2, "train", "a"), Tally)
-    assert (stored != encoded(numbers_of(9, 10)), stored.seed is not None) == (is_masked, is_masked)
+    assert (stored != pack_tally(numbers_of(9, 10)), stored.seed is not None) == (is_masked, is_masked)
 
     assert (last.round, last.seconds) == (2, 150)
     ask(fleet, 2)
@@ -190,7 +190,7 @@ def test_a_detectors_thresholds_and_constant_box_come_from_the_tallies_of_its_la
     ask(fleet, 1)
     for device, own in {"a": slice(50), "b": slice(50, None)}.items():
         numbers = tallies.tally_of(program, {}, x[own], {"y": y[own]}, constant_box=True)
-        fleet.contributors.evaluate(ticket_of(fleet, device), encoded(numbers))
+        fleet.contributors.evaluate(ticket_of(fleet, device), pack_tally(numbers))
     fleet.programs.get = lambda *_: program
     last, version = collect(fleet, 1), published(fleet)
     pooled = tallies.tally_of(program, {}, x, {"y": y}, constant_box=True)
@@ -215,9 +215,9 @@ def test_a_detector_that_nobody_has_measured_keeps_the_thresholds_of_its_base(fl
     fleet.stores.models.put(keys.model_file("toy", 7, keys.DETECTOR_FILE), detector("thing"))
     run = fleet.record(keys.run_record(RUN), RunRecord)
     run = run.model_copy(update={"input": run.input.model_copy(update={"base_version": 7})})
-    assert _thresholds(fleet.stores, run, reported(fleet, 1)) == ((0.3, 0.35) if lineage else (None, None))
+    assert _resolve_thresholds(fleet.stores, run, reported(fleet, 1)) == ((0.3, 0.35) if lineage else (None, None))
     measured = reported(fleet, 1).model_copy(update={"min_score": 0.5, "doubt_score": 0.6})
-    assert _thresholds(fleet.stores, run, measured) == (0.5, 0.6)
+    assert _resolve_thresholds(fleet.stores, run, measured) == (0.5, 0.6)
 
 
 @pytest.mark.slow
@@ -261,7 +261,7 @@ def test_devices_are_asked_if_the_cloud_cannot_measure_or_the_input_says_so(
     ticket = ticket_of(fleet, "a")
     assert (ticket.measuring is not None) == asks
     with pytest.raises(RequestRefused, match="tally is set" if asks else "the ticket has no measuring"):
-        fleet.contributors.contribute(ticket, update_for, can_measure=True, tally=encoded(numbers_of(1, 2)))
+        fleet.contributors.contribute(ticket, update_for, can_measure=True, tally=pack_tally(numbers_of(1, 2)))
     assert not list(fleet.runs.keys(keys.round_prefix(RUN, 1) + "tallies"))
 
 
@@ -304,11 +304,11 @@ def test_only_the_first_tally_of_an_update_that_counts_is_summed(fleet: Mixed) -
 @pytest.mark.slow
 def test_invalid_tallies_are_left_out_by_name_and_their_updates_count(fleet: Mixed) -> None:
     bad = {
-        "short": (encoded(np.arange(3)), "has 24 bytes"),
+        "short": (pack_tally(np.arange(3)), "has 24 bytes"),
         "padded": (Tally(numbers="A"), "not base64"),
-        "masked": (encoded(numbers_of(1, 2), "A" * 151 + "="), "has a mask"),
-        "negative": (encoded(-numbers_of(1, 2)), "-2 examples"),
-        "boasting": (encoded(numbers_of(30, 10)), "accuracy is 3"),
+        "masked": (pack_tally(numbers_of(1, 2), "A" * 151 + "="), "has a mask"),
+        "negative": (pack_tally(-numbers_of(1, 2)), "-2 examples"),
+        "boasting": (pack_tally(numbers_of(30, 10)), "accuracy is 3"),
     }
     start(fleet, 6)
     play(fleet, 1, {"a": (9, 10)})
@@ -324,7 +324,7 @@ def test_invalid_tallies_are_left_out_by_name_and_their_updates_count(fleet: Mix
 
 
 def test_the_api_takes_a_tally_of_the_largest_size(fleet: Mixed) -> None:
-    largest = encoded(np.zeros(limits.TALLY_NUMBERS, np.int64))  # as of a detector
+    largest = pack_tally(np.zeros(limits.TALLY_NUMBERS, np.int64))  # as of a detector
     start(fleet, 1)
     for number in (1, 2):
         play(fleet, number, {"a": largest})
@@ -350,7 +350,7 @@ def test_masked_tallies_without_a_sum_leave_the_reason(fleet: Mixed, sent: str |
     terms = ticket_of(fleet, "c").measuring
     if sent == "asked before":
         others = {name: encode_tally(numbers_of(1, 2), terms, name) for name in "xyz"}
-        assert sum_of(others, len(numbers_of(1, 2)), terms, fleet.stores.keeper).total is not None
+        assert sum_tallies(others, len(numbers_of(1, 2)), terms, fleet.stores.keeper).total is not None
     numbers = numbers_of(1, 2) + (2**62 if sent == "noise" else 0)
     send(fleet, {**THREE, "c": sent and encode_tally(numbers, terms, "other" if sent == "foreign seed" else "c")})
     end_round(fleet, 2)
@@ -380,16 +380,16 @@ def test_the_last_evaluation_waits_for_those_that_could_measure_and_counts_each_
     answer(fleet, dict.fromkeys("cde"))  # their seats are free again
     first, late = ticket_of(fleet, "a"), ticket_of(fleet, "late")
     with pytest.raises(RequestRefused, match="is for training"):
-        fleet.contributors.evaluate(training, encoded(numbers_of(1, 10)))
+        fleet.contributors.evaluate(training, pack_tally(numbers_of(1, 10)))
     with pytest.raises(RequestRefused, match="is for an evaluation"):
         fleet.contributors.contribute(first, update_for)
     for right in (9, 1):
-        fleet.contributors.evaluate(first, encoded(numbers_of(right, 10)))
+        fleet.contributors.evaluate(first, pack_tally(numbers_of(right, 10)))
     assert "last" not in fleet.waiting.succeeded
     found = collect(fleet, 1)  # the time is up
     assert (found.metrics["accuracy"], found.devices) == (pytest.approx(0.9), ("a",))
     with pytest.raises(RequestRefused, match="is over"):
-        fleet.contributors.evaluate(late, encoded(numbers_of(1, 10)))
+        fleet.contributors.evaluate(late, pack_tally(numbers_of(1, 10)))
 
 
 def test_a_copy_of_an_evaluation_is_refused(fleet: Mixed) -> None:
@@ -399,15 +399,15 @@ def test_a_copy_of_an_evaluation_is_refused(fleet: Mixed) -> None:
     end_round(fleet, 1)
     ask(fleet, 1)
     ticket = ticket_of(fleet, "a")
-    fleet.contributors.evaluate(ticket, encoded(numbers_of(9, 10)))
+    fleet.contributors.evaluate(ticket, pack_tally(numbers_of(9, 10)))
     fleet.contributors.tokens -= 1
     with pytest.raises(RequestRefused, match="token was already used"):
-        fleet.contributors.evaluate(ticket, encoded(numbers_of(9, 10)))
+        fleet.contributors.evaluate(ticket, pack_tally(numbers_of(9, 10)))
 
 
 @pytest.mark.slow
 def test_a_large_round_sums_a_sample_of_its_tallies(fleet: Mixed, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "MOST_TALLIES", 2)
+    monkeypatch.setattr(limits, "MAX_TALLIES", 2)
     start(fleet, rounds=1)
     play(fleet, 1)
     ask(fleet, 1)

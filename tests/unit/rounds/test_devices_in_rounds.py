@@ -16,7 +16,7 @@ from edgetrain.contracts import CountedUpdate, Ticket
 from edgetrain.errors import QuorumNotReached, RequestRefused, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.features import CODE, FEATURES
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.rows import row_key
@@ -283,7 +283,7 @@ def test_the_statistics_of_a_device_stay_with_it(mixed: Mixed) -> None:
     mixed.programs = ToyPrograms(CentredProgram())
     mixed.begin(norm_statistics="local")
     first, second = mixed.ticket("d-1"), mixed.ticket("d-2")
-    assert assignment_of(first).terms.norm_statistics == "local"
+    assert make_assignment(first).terms.norm_statistics == "local"
     with pytest.raises(RequestRefused, match="mean has statistics of the client's data") as refused:
         mixed.contributors.contribute(first, lambda ticket: update_of(ticket, CENTRED.weights))
     assert refused.value.code == "update_out_of_bounds"

@@ -8,7 +8,7 @@ from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, FailRunRequest, FrozenWeight, Manifest, PublishModelRequest, RunFailure
 from edgetrain.errors import DataInvalid, ModelDiverged, ObjectNotFound
 from edgetrain.federated import weights
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.stores.base import read_record
@@ -116,7 +116,7 @@ def test_a_program_with_a_template_gives_a_frozen_model(
 ) -> None:
     """A detector's version can be served: `edgetrain.sdk.models.promoting` needs no other files."""
     answers = iter((b" gives 1.00001", b" gives 1.00002"))
-    monkeypatch.setattr("edgetrain.rounds.publish_model.self_test_of", lambda model, _: model + next(answers))
+    monkeypatch.setattr("edgetrain.rounds.publish_model.make_self_test", lambda model, _: model + next(answers))
     places = (FrozenWeight(name="kernel", offset=12, axes=(1, 0)), FrozenWeight(name="bias", offset=2, axes=(0,)))
     spec = SPEC.model_copy(update={"frozen": places, "loss": loss})
     built = {keys.SPEC_FILE: spec.model_dump_json().encode(), keys.TEMPLATE_FILE: b"abcde", **more}
@@ -130,7 +130,7 @@ def test_a_program_with_a_template_gives_a_frozen_model(
     files = {entry.name: federation.stores.models.get(entry.key) for entry in manifest.files}
     trained = weights.decode(federation.model())
     assert files.pop(keys.SELF_TEST_FILE) == files[keys.MODEL_FILE] + b" gives 1.00001"
-    assert files.pop(keys.MODEL_FILE) == frozen_with(b"abcde", spec, trained)
+    assert files.pop(keys.MODEL_FILE) == fill_template(b"abcde", spec, trained)
     assert files.keys() == {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, *more}
     assert {name: files[name] for name in more} == more
     # An attempt that ended before the manifest is repeated on a processor that rounds differently.

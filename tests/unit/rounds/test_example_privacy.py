@@ -9,7 +9,7 @@ from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunRecord, TaskO
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.conditions import list_caveats, list_version_conditions
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.page import report
 from edgetrain.sdk.privacy.budgets import read_privacy, set_budget
@@ -37,7 +37,7 @@ def test_the_options_are_fields_of_the_input():
 def test_a_rounds_terms_have_its_steps_and_the_noise_for_all_rounds(federation, client, steps):
     federation.start(rounds=7, client=client, example_privacy={"epsilon": 3, "sampling_rate": 0.25, "clip_norm": 0.5})
     federation.select()
-    settings = terms_of(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).settings
+    settings = make_round_terms(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).settings
     privacy = settings.example_privacy
     assert (settings.steps, privacy.sampling_rate, privacy.clip_norm) == (steps, 0.25, 0.5)
     assert 2.99 < compute_tight_epsilon([(privacy, 7 * steps)], 1e-5) <= 3

@@ -15,7 +15,7 @@ from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.privacy.private_sums import derive_seed
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.support.p256 import new_key
 from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
@@ -308,6 +308,8 @@ def test_a_run_keeps_the_context_with_which_it_began():
         made.start("again", run_id=RUN, secure_aggregation=True, rounds=2)
         made.play(2)
         assert verify_run(made.runs, made.stores.models, RUN).verified
-        versions.append(terms_of(made.record(keys.run_record(RUN), RunRecord), made.cohort_record()).masks.version)
+        versions.append(
+            make_round_terms(made.record(keys.run_record(RUN), RunRecord), made.cohort_record()).masks.version
+        )
     assert earlier.model(2) == later.model(2)
     assert versions == [1, 2]

@@ -14,7 +14,7 @@ from edgetrain.checks.memory import RUNTIME_MB, check_memory, client_mb
 from edgetrain.contracts import ClientSettings, FrozenWeight, TaskSpec, TensorSpec
 from edgetrain.errors import InvalidRunInput
 from edgetrain.lambda_entry.state_entry import round_stores
-from edgetrain.rounds.train_client import Programs
+from edgetrain.rounds.train_client import ProgramCache
 from edgetrain.stores.folder import FolderStore
 from edgetrain.support.function_memory import FunctionMemory
 from tests.helpers.fakes.programs import SPEC, ToyProgram
@@ -51,7 +51,7 @@ def test_clients_need_only_the_global_model_and_the_trained_weights(
     """An engine has one more copy, which the toy program lacks."""
     large = TensorSpec(name="large", shape=(limits.OVERLAPPED_UPDATE_BYTES // 4,))
     spec = SPEC.model_copy(update={"weights": (*SPEC.weights, large)})
-    programs: Any = Programs(lambda *_: ToyProgram(spec))
+    programs: Any = ProgramCache(lambda *_: ToyProgram(spec))
     world = Federation(replace(memory_stores(), runs=FarFolder(tmp_path)), programs)
     put_data(world.stores, clients=10)
     put_program(world.stores, made=spec)

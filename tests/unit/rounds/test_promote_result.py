@@ -128,7 +128,7 @@ def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypa
     ("model", "may_enlarge", "is_compared"),
     [("mobilenet-large", False, True), ("centrenet", False, False), ("centrenet", True, True)],
 )
-def test_a_live_detector_is_measured_on_pictures_of_another_size(federation, tmp_path, model, may_enlarge, is_compared):
+def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_path, model, may_enlarge, is_compared):
     """The pretrained detector stands in for a live version of `mobilenet`."""
     files, cat = dict(objects.pretrained_files()), read_picture(objects.golden_picture()).rgb
     for name, body in files.items():

@@ -10,7 +10,7 @@ from edgetrain.history.reading import read_facts
 from edgetrain.judging.verdicts import verdict_on
 from edgetrain.reporting.page import report
 from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.run_quality import record_quality
+from edgetrain.rounds.run_quality import record_detector_quality
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.stores.base import find_record, read_record
 from tests.helpers.fakes.echoes import detections
@@ -27,20 +27,20 @@ def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:
     as_detector(world, run)
     for _ in range(2):
         program = detections()[0]
-        record_quality(world.stores, world.sessions, program, program.spec, run, 1)
+        record_detector_quality(world.stores, world.sessions, program, program.spec, run, 1)
     published = publish_model(world.stores, PublishModelRequest(run_id=RUN))
     manifest = read_record(world.stores.models, published.manifest_key, Manifest)
     return find_record(world.runs, keys.round_quality(RUN, 1), RunQuality), manifest
 
 
-def test_a_run_measures_test_and_training_pictures_and_names_the_worst_validation_pictures(federation):
+def test_a_run_measures_test_and_training_images_and_names_the_worst_validation_images(federation):
     measured, manifest = ended(federation)
     (program, x, y), quality = detections(), measured.quality
     assert quality.test == findings_in(detections_in(program.spec, x[TEST]), y[TEST], program.spec.labels, 0.3)
     assert (quality.chosen_on, quality.training.pictures) == ("nothing", 6 * 16)
-    assert measured.pictures_of == "validation"
-    for picture in measured.pictures:
-        assert picture.truths[0][2:] == pytest.approx(y[VALIDATION][picture.row, 0, 1:5], abs=1e-4)
+    assert measured.images_of == "validation"
+    for image in measured.pictures:
+        assert image.truths[0][2:] == pytest.approx(y[VALIDATION][image.row, 0, 1:5], abs=1e-4)
     page = report(read_facts(federation.stores, RUN))
     assert verdict_on(manifest).summary in page.replace("\u00a0", " ")
     assert "A stored report has no images" in page
@@ -55,19 +55,19 @@ def test_a_private_run_publishes_only_the_counts_of_a_public_test_set(federation
     assert "a private run publishes nothing about them" in verdict_on(manifest).training
 
 
-def test_a_private_run_counts_nothing_in_its_clients_test_pictures(federation):
+def test_a_private_run_counts_nothing_in_its_clients_test_images(federation):
     put_data(federation.stores, 10, {"kind": "leaf"})
     measured, manifest = ended(federation, **PRIVATE)
     assert (measured, "quality" in manifest.lineage) == (None, False)
 
 
-def test_a_run_that_protects_examples_measures_no_training_pictures(federation):
+def test_a_run_that_protects_examples_measures_no_training_images(federation):
     federation.start(rounds=1)
     federation.play()
     run = federation.record(keys.run_record(RUN), RunRecord)
     run = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": {"epsilon": 3}})})
     as_detector(federation, run)
     program = detections()[0]
-    record_quality(federation.stores, federation.sessions, program, program.spec, run, 1)
+    record_detector_quality(federation.stores, federation.sessions, program, program.spec, run, 1)
     measured = federation.record(keys.round_quality(RUN, 1), RunQuality)
     assert (measured.quality.training, measured.quality.unmeasured, measured.pictures) == (None, "private", ())

@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import RunRecord
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from tests.helpers.rounds.federation import RUN, Federation
 
 
@@ -38,7 +38,10 @@ def test_a_cohort_follows_from_the_runs_seed_and_the_round(federation: Federatio
 def test_the_terms_have_the_smaller_limit_of_examples(federation: Federation, of_run: int, of_device: int) -> None:
     federation.start(max_examples=of_run, max_device_examples=of_device)
     federation.select()
-    assert terms_of(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).max_examples == 32
+    assert (
+        make_round_terms(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).max_examples
+        == 32
+    )
 
 
 def test_given_cohorts_are_trained(federation: Federation) -> None:

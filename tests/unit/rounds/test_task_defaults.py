@@ -12,7 +12,7 @@ from edgetrain.contracts import MOMENTS, ClientSettings, RunDefaults, RunRecord
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated import weights
 from edgetrain.reporting.reproduce import federate_command
-from edgetrain.rounds.participants.site_rounds import terms_for
+from edgetrain.rounds.participants.site_rounds import build_site_terms
 from edgetrain.runtime.optimizers import Adam
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_program
@@ -148,7 +148,7 @@ def test_few_or_unequal_clients_get_less_momentum(sizes, per_round, momentum):
 @pytest.mark.parametrize(("name", "is_compared"), [("fedavg", True), ("fedmuon", False)])
 def test_a_site_trains_alone_only_if_the_clients_settings_can_train(world, name, is_compared):
     world.start(strategy={"name": name})
-    assert (terms_for(record(world), 1, "evaluate").alone is not None) == is_compared
+    assert (build_site_terms(record(world), 1, "evaluate").alone is not None) == is_compared
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.federated import headers, weights
-from edgetrain.rounds.train_client import Programs
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.rounds.train_client import ProgramCache
+from edgetrain.runtime.training_program import TrainingProgram
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.stores import MemorySessions, MemoryStore
 from tests.helpers.rounds.federation import RUN, Federation
@@ -190,7 +190,7 @@ def test_a_clients_objects_are_accessed_only_in_its_session(started: Federation)
     started.train(clients)
     assert started.sessions.asked == [(RUN, clients[0]), *((RUN, client) for client in clients)]
     with pytest.raises(PermissionError, match="may not touch"):
-        started.sessions.stores_of(RUN, clients[0]).state_table.receipt(RUN, 1, clients[1])
+        started.sessions.open_stores(RUN, clients[0]).state_table.receipt(RUN, 1, clients[1])
 
 
 def test_after_the_deadline_no_client_trains(started: Federation) -> None:
@@ -288,6 +288,6 @@ def test_a_program_is_loaded_once(started: Federation, monkeypatch: pytest.Monke
     loaded = []
     monkeypatch.setattr(TrainingProgram, "__init__", lambda _, body, spec: loaded.append((body, spec.task)))
     monkeypatch.setattr(TrainingProgram, "use_threads", lambda *_: None)
-    programs = Programs()
+    programs = ProgramCache()
     assert programs.get(started.stores, "toy", "p1") is programs.get(started.stores, "toy", "p1")
     assert loaded == [(b"program", "toy")]

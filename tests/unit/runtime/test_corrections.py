@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated.strategies.client import Trained
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import Correction
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.keras_files import keras_model

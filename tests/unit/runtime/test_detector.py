@@ -57,7 +57,7 @@ def test_what_is_asked_for(detector):
     assert detector.detect(rgb, min_score=0.9) == ()
 
 
-def test_a_picture_leaves_nothing_behind_for_the_next(detector):
+def test_an_image_leaves_nothing_behind_for_the_next(detector):
     cat = read_picture((PHOTOGRAPHS / "chelsea.png").read_bytes()).rgb
     first = detector.detect(cat)
     assert detector.detect(np.zeros((1, 4096, 3), np.uint8)) == ()

@@ -54,7 +54,7 @@ def test_metrics_are_kerass(network, program, examples):
 
 def test_real_images_are_evaluated_as_one():
     """The number of examples at a time has no effect: the weighted mean of the parts' metrics is that of the whole."""
-    from edgetrain.runtime.program import TrainingProgram
+    from edgetrain.runtime.training_program import TrainingProgram
 
     digits = exported("digits-mlp")
     program, data = TrainingProgram(digits.program, digits.spec), get_task("digits").load()

@@ -39,7 +39,7 @@ def pictures(count, seed=0):
 
 
 @pytest.mark.parametrize(("spec", "factor"), [(PICTURES, 1.0), (FROZEN, 2.0)])
-def test_later_rows_are_the_mirrored_pictures(spec, factor):
+def test_later_rows_are_the_mirrored_images(spec, factor):
     x = pictures(5)
     found = Features(only(Doubling()), spec).of(x, mirrored=True)(np.array([6, 1, 9]))
     np.testing.assert_array_equal(found, factor * np.stack([x[1, :, ::-1], x[1], x[4, :, ::-1]]))

@@ -6,7 +6,7 @@ from keras import Input, Sequential, layers
 
 from edgetrain.errors import InvalidRunInput
 from edgetrain.runtime.norm_statistics import with_statistics_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from tests.helpers.models.networks import BATCH, exported_of
 
 pytestmark = pytest.mark.tensorflow

@@ -9,9 +9,9 @@ from edgetrain import keys
 from edgetrain.contracts import ClientOverrides, ClientSettings
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
-from edgetrain.tasks.compiled.optimizers import client_settings
+from edgetrain.tasks.compile_settings.optimizers import client_settings
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.keras_files import keras_model
 

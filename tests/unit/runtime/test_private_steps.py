@@ -13,12 +13,12 @@ from scipy import stats
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, NumberFormat, RoundTerms, TensorSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
-from edgetrain.federated.auxiliary_tensors import first_global_model
+from edgetrain.federated.auxiliary_tensors import make_first_global_model
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.runtime import private_steps
 from edgetrain.runtime.private_steps import NoisyGradients, poisson_batches
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import DeclaredSize
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.variables import program_weights
@@ -180,7 +180,7 @@ def test_an_update_has_no_loss(network, program, examples, shared_moments):
     )
     base = network.weights
     if shared_moments:
-        base = weights.decode(first_global_model(weights.encode(base), network.spec.exchanged(settings)))
+        base = weights.decode(make_first_global_model(weights.encode(base), network.spec.exchanged(settings)))
     update = make_update(program, base, *examples(12), Assignment(terms, "c", "0" * 64), deadline=math.inf)
     assert (update.loss, update.num_examples) == (None, 12)
     assert all(tensor.any() for tensor in weights.decode(update.body).values())

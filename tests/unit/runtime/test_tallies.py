@@ -14,7 +14,7 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.thresholds import DOUBTS, counts_of, lowest_doubtful
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.federated.sums.wide_sums import LARGEST, digits_of, numbers_in
+from edgetrain.federated.sums.wide_sums import LARGEST, decode_digits, encode_digits
 from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS
 from edgetrain.runtime.metrics.evaluation import detections_in, evaluate, thresholds_for
 from edgetrain.runtime.metrics.number_metrics import NUMBER_METRICS
@@ -159,14 +159,14 @@ def test_a_thousand_tallies_do_not_overflow():
 @pytest.mark.slow
 @given(st.lists(st.floats(-1e46, 1e46).filter(lambda value: not 0 < abs(value) < 1e-30), min_size=1, max_size=9))
 def test_wide_sums_are_exact(values):
-    digits = [digits_of([Fraction(value)]) for value in values]
+    digits = [encode_digits([Fraction(value)]) for value in values]
     assert np.abs(digits).max() <= 2**52
-    assert numbers_in(np.sum(digits, 0)) == [sum(map(Fraction, values))]
+    assert decode_digits(np.sum(digits, 0)) == [sum(map(Fraction, values))]
 
 
 def test_a_number_that_is_too_large_is_refused():
     with pytest.raises(OverflowError):
-        digits_of([Fraction(-LARGEST)])
+        encode_digits([Fraction(-LARGEST)])
     x, y = sample("regression", 1)
     with pytest.raises(ModelDiverged, match="cannot be added"):
         tally_of(echo("regression", 1, ("r2",)), {}, x * np.float32(1e30), {"y": y})
@@ -199,7 +199,7 @@ def test_a_detectors_average_precision():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("constant_box", [False, True])
-def test_a_detectors_thresholds_and_constant_box_are_those_of_the_pooled_pictures(constant_box):
+def test_a_detectors_thresholds_and_constant_box_are_those_of_the_pooled_images(constant_box):
     program, x, y = detections()
     y, layout = y.copy(), {"constant_box": constant_box}
     y[:120, 1] = (2, 0.25, 0.25, 0.75, 1, 0)

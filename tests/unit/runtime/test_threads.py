@@ -12,7 +12,7 @@ from edgetrain.errors import DataInvalid
 from edgetrain.federated.weights import decode
 from edgetrain.runtime import interpreters, private_steps
 from edgetrain.runtime.interpreters import Interpreters
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.detection import answer_layer
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from edgetrain.tasks.compiler.building import build_program
@@ -66,7 +66,7 @@ def threads_of(engine) -> int:
     "settings", [{"mirror": True}, {"batch_size": 18, "optimizer": "adam"}, {"views": True}, PRIVATE], ids=str
 )
 def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch, engine, settings):
-    monkeypatch.setattr("edgetrain.runtime.program.secret_draws", partial(np.random.default_rng, 5))
+    monkeypatch.setattr("edgetrain.runtime.training_program.secret_draws", partial(np.random.default_rng, 5))
     monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, total, threads: total.fill(7))
     base, found = decode(built.files[keys.WEIGHTS_FILE]), []
     for threads in (1, 2, 3):

@@ -11,7 +11,7 @@ from sklearn import metrics as sk
 
 import edgetrain
 from edgetrain.errors import ModelDiverged, TaskInvalid
-from edgetrain.federated.protocol.features import program_features
+from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.federated.sums.wide_sums import BITS
 from edgetrain.runtime.metrics.evaluation import evaluate
 from edgetrain.runtime.metrics.tallies import contradiction_in, examples_of, metrics_of, tally_of
@@ -246,4 +246,4 @@ def evaluate(weights, x, y):
 
 
 def test_earlier_clients_get_no_task_with_a_metric_that_they_do_not_know() -> None:
-    assert program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("dice",)
+    assert list_program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("dice",)

@@ -12,8 +12,8 @@ from edgetrain.detection.views import Views
 from edgetrain.federated.weights import decode
 from edgetrain.reporting import planning
 from edgetrain.runtime.features import Features
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import examples_trained
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.building import build_program
 from tests.helpers.models.viewed import Tiny, spied
 
@@ -42,7 +42,7 @@ def test_every_view_is_new_and_no_call_of_the_frozen_layers_is_wasted(built, mon
     calls = spied(monkeypatch, Features, "_computed")
     trained(built, "litert", **settings)
     assert len(calls) == -(-views // built.spec.program_batch)
-    assert len({picture.tobytes() for _, x, rows in calls for picture in x[rows]}) == views
+    assert len({image.tobytes() for _, x, rows in calls for image in x[rows]}) == views
     assert not calls[0][0]._places
 
 

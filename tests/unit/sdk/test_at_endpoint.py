@@ -94,7 +94,7 @@ def test_no_request_has_more_bytes_than_an_endpoint_takes(pumps: Served) -> None
     assert len(wide.endpoints.asked) == 3
 
 
-def test_pictures_as_files_and_bytes(pumps: Served, tmp_path: Path) -> None:
+def test_images_as_files_and_bytes(pumps: Served, tmp_path: Path) -> None:
     matrix = np.random.default_rng(0).normal(size=(12, 2)) / 255
     served = Served(write_version(tmp_path / "pictures", spec_for((2, 2, 3), ("a", "b")), matrix))
     (tmp_path / "one.png").write_bytes(png())

@@ -9,7 +9,7 @@ from tests.helpers.fakes.detections import FakeApi
 ROWS = [[1, 0.9, 0.1, 0.2, 0.3, 0.4], [7, 0.5, 0.0, 0.0, 1.0, 1.0]]
 
 
-def test_a_picture_and_its_labels():
+def test_an_image_and_its_labels():
     headers = {"x-model-version": "3", "x-picture-id": "an-id"}
     api = FakeApi((200, [{"prediction": ROWS}], headers), (200, {"labels": ["cat", "dog"]}))
     result = api.detect(min_score=0.25, max_detections=5)

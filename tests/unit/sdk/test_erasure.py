@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.central.start_training import start_training
+from edgetrain.central_steps.start_training import start_training
 from edgetrain.contracts import StartTrainingRequest
 from edgetrain.datasets.arrays.client_files import HoldOut, NpzSource
 from edgetrain.datasets.boxes.pictures import PictureSource
@@ -144,22 +144,22 @@ class Distinct(Photographs):
     """Each image has another size, and the box of each client another place."""
 
     def __iter__(self):
-        for picture in super().__iter__():
-            place = int(picture.client[1:])
-            boxes = [replace(box, xmin=place) for box in picture.boxes]
-            body = jpeg(40, 30) + str(picture.id).encode()
-            validation = not picture.held_out and picture.id % 100 <= place
-            yield replace(picture, boxes=boxes, read=lambda body=body: body, validation=validation)
+        for image in super().__iter__():
+            place = int(image.client[1:])
+            boxes = [replace(box, xmin=place) for box in image.boxes]
+            body = jpeg(40, 30) + str(image.id).encode()
+            validation = not image.held_out and image.id % 100 <= place
+            yield replace(image, boxes=boxes, read=lambda body=body: body, validation=validation)
 
 
-def with_pictures(federation, **more):
+def with_images(federation, **more):
     source = PictureSource(DETECTION, Distinct(clients=4, each=5, has_validation=True), HoldOut())
     return import_clients(federation, source.fit(DETECTION), source, **more)
 
 
 @pytest.mark.parametrize("most", [7, 100])
-def test_pictures_annotations_and_validation_rows(federation, most):
-    before = with_pictures(federation, test_examples=most, seed=3)
+def test_images_annotations_and_validation_rows(federation, most):
+    before = with_images(federation, test_examples=most, seed=3)
     boxes = tensors(federation, before.validation)["y"].tolist()
     for client in ("c02", "c01"):
         own = tensors(federation, next(one for one in before.clients if one.client == client))["y"][0].tolist()
@@ -173,13 +173,13 @@ def test_pictures_annotations_and_validation_rows(federation, most):
     for part in ("train", "validation", "test"):
         coco = json.loads(federation.data.get(getattr(after.pictures, part).key))
         assert {one["image_id"] for one in coco["annotations"]} == {image["id"] for image in coco["images"]}
-        named |= {keys.pictures_prefix("detection") + image["file_name"] for image in coco["images"]}
+        named |= {keys.images_prefix("detection") + image["file_name"] for image in coco["images"]}
     assert (len(named), after.validation_examples) == (12, len(boxes))
-    assert set(federation.data.keys(keys.pictures_prefix("detection"))) == named
+    assert set(federation.data.keys(keys.images_prefix("detection"))) == named
 
 
-def test_the_stored_report_of_a_training_goes_with_its_pictures(federation):
-    with_pictures(federation)
+def test_the_stored_report_of_a_training_goes_with_its_images(federation):
+    with_images(federation)
     training(federation, "detection")
     report = keys.training_file("first", keys.TRAINING_REPORT_FILE)
     federation.runs.put(report, b"test pictures")
@@ -208,7 +208,7 @@ class Failing(MemoryStore):
 
 
 def test_an_interruption_at_any_change_leaves_the_task_usable_and_the_next_call_completes(federation):
-    with_pictures(federation)
+    with_images(federation)
     start = copy.deepcopy(federation.data.objects)
     erase_client(federation, "detection", "c01")
     for changes in range(100):

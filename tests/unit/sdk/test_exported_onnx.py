@@ -107,11 +107,11 @@ def test_the_outputs_name_says_what_its_numbers_are(tmp_path, spec, steps, outpu
 @pytest.mark.parametrize("reads", [False, True])
 @pytest.mark.parametrize("order", [(0, 1, 2, 3), (0, 3, 1, 2)])
 def test_each_pixel_has_a_class_wherever_the_graph_has_the_classes(tmp_path: Path, order: tuple, reads: bool) -> None:
-    spec, pictures = spec_of(None if reads else (2, 5, 3), y=(2, 5)), X.reshape(3, 2, 5, 3)
+    spec, images = spec_of(None if reads else (2, 5, 3), y=(2, 5)), X.reshape(3, 2, 5, 3)
     predictor = predictor_of(tmp_path, spec, ["batch", 2, 5, 3], [LINEAR, ("Transpose", None, {"perm": order})])
-    answers = predictor.predict(pictures)
-    np.testing.assert_allclose(answers.values, softmax(pictures @ KERNEL), atol=1e-6)
-    assert answers.documents()[0]["steps"] == np.array(ABC)[(pictures[0] @ KERNEL).argmax(-1)].tolist()
+    answers = predictor.predict(images)
+    np.testing.assert_allclose(answers.values, softmax(images @ KERNEL), atol=1e-6)
+    assert answers.to_documents()[0]["steps"] == np.array(ABC)[(images[0] @ KERNEL).argmax(-1)].tolist()
     assert (predictor.interface.shape, predictor.largest_tensor()) == ((2, 5, 3), 4 * 30)
 
 

@@ -10,7 +10,7 @@ from PIL import Image
 
 from edgetrain import limits
 from edgetrain.datasets.images.networks import REDUCED_SIDE
-from edgetrain.datasets.sources import MOST_EXAMPLES
+from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, PackageMissing, UsageError
 from edgetrain.sdk.tasks.image_proposals import propose_from_classes, propose_from_folder
 from edgetrain.tasks import efficientnet
@@ -91,8 +91,8 @@ def test_deep_images_are_scaled_to_what_a_backbone_expects(propose):
 
 
 def test_a_large_client_gets_smaller_images(propose, monkeypatch):
-    assert MOST_EXAMPLES * 3 * REDUCED_SIDE**2 <= limits.CLIENT_PICTURES_BYTES
-    monkeypatch.setattr(limits, "CLIENT_PICTURES_BYTES", 2 * 3 * 224**2)
+    assert MAX_EXAMPLES * 3 * REDUCED_SIDE**2 <= limits.CLIENT_IMAGES_BYTES
+    monkeypatch.setattr(limits, "CLIENT_IMAGES_BYTES", 2 * 3 * 224**2)
     assert PRETRAINED in propose((100, 100))[0]
     source, said = propose((100, 100, 100))
     assert "backbones.efficientnet(128)" in source

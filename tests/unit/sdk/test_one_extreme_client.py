@@ -15,12 +15,12 @@ from edgetrain.api.runs.list_tasks import list_tasks
 from edgetrain.contracts import Cohort, TrainClientRequest
 from edgetrain.datasets.tabular import public_columns
 from edgetrain.errors import InvalidRunInput
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.page import report
 from edgetrain.rounds import evaluate_model
 from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.train_client import Programs, train_client
+from edgetrain.rounds.train_client import ProgramCache, train_client
 from edgetrain.runtime import private_steps, updates
 from edgetrain.runtime.native import engine
 from edgetrain.sdk.arguments import Given, task_and_data
@@ -103,7 +103,7 @@ def write_people(folder, *, is_extreme):
 def publish(folder, monkeypatch, options, given):
     """Import the tables and play a run. Return its stores, and all that users of the API, clients and readers of the report get."""
     monkeypatch.chdir(folder)
-    stores, programs = replace(memory_stores(), models=FakeVersions()), Programs()
+    stores, programs = replace(memory_stores(), models=FakeVersions()), ProgramCache()
     federation, seen = replace(federation_of(stores), executions=MemoryExecutions()), {}
     with task_and_data(Given(task="pay", data=DataOptions(csv="people", **options)), SILENT) as (task, source):
         import_task(federation, task, source, progress=lambda _: None)
@@ -115,7 +115,7 @@ def publish(folder, monkeypatch, options, given):
             train_client(SharedStores(stores), programs, request)
         seen[f"live {cohort.round}"] = api.ask("GET", "/runs/run").body
         record = read_record(stores.runs, keys.cohort("run", cohort.round), Cohort)
-        seen[f"terms {cohort.round}"] = terms_of(read_run_record(stores.runs, "run"), record).model_dump_json()
+        seen[f"terms {cohort.round}"] = make_round_terms(read_run_record(stores.runs, "run"), record).model_dump_json()
 
     given = {"task": "pay", "rounds": 3, "clients_per_round": 27, **given}
     execute_run(stores, SharedStores(stores), programs, "run", given, train, lambda _: None)
@@ -171,7 +171,7 @@ def test_the_data_reach_the_public_only_through_the_noisy_sums(tmp_path, monkeyp
         updates, "privatize_update", lambda delta, *_: {name: np.zeros_like(part) for name, part in delta.items()}
     )
     for module in (public_columns, evaluate_model):
-        monkeypatch.setattr(module, "noisy_means", lambda values, _: np.full(values.shape[1:], 0.25))
+        monkeypatch.setattr(module, "compute_noisy_means", lambda values, _: np.full(values.shape[1:], 0.25))
     both = []
     for name in ("extreme", "usual"):
         write_people(tmp_path / name / "people", is_extreme=name == "extreme")

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.central.start_training import start_training
+from edgetrain.central_steps.start_training import start_training
 from edgetrain.contracts import Manifest, StartTrainingRequest
 from edgetrain.datasets.boxes.pictures import PictureSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
@@ -41,9 +41,9 @@ class Varied(Photographs):
         self.labels = labels
 
     def __iter__(self):
-        for picture in super().__iter__():
-            body = jpeg(40, 30, tuple(picture.id * factor % 251 for factor in (7, 59, 131)))
-            yield replace(picture, read=lambda body=body: body)
+        for image in super().__iter__():
+            body = jpeg(40, 30, tuple(image.id * factor % 251 for factor in (7, 59, 131)))
+            yield replace(image, read=lambda body=body: body)
 
 
 def imported(federation, collection, model=None, said=None, **settings):
@@ -92,7 +92,7 @@ def test_the_import_and_later_trainings_print_the_choice_and_the_option(federati
     assert imported(federation, Photographs(3))[1].model == "mobilenet", "no version has the earlier one"
 
 
-def test_only_training_pictures_choose_the_model():
+def test_only_training_images_choose_the_model():
     class Mixed(Photographs):
         def __iter__(self):
             for alike, varied in zip(super().__iter__(), Varied(has_validation=True), strict=True):
@@ -118,7 +118,7 @@ def test_a_version_of_the_other_model_is_refused_as_a_base_with_the_remedy(feder
     assert job(federation, base_version=2)["InputDataConfig"][-1]["ChannelName"] == "base"
 
 
-def test_with_public_classes_the_pictures_do_not_choose_the_model(federation):
+def test_with_public_classes_the_images_do_not_choose_the_model(federation):
     said = []
     assert imported(federation, Varied(clients=3), said=said, is_public=True)[1].model == "mobilenet"
     assert "--model mobilenet-large would suit" in said[0]
@@ -136,7 +136,7 @@ def test_a_build_names_the_option_or_the_import_for_the_large_model(federation, 
 
 
 @pytest.mark.parametrize(("given", "epochs"), [({}, 10), ({"epochs": 3}, 3)])
-def test_the_epochs_of_a_job_follow_from_the_number_of_pictures(federation, monkeypatch, given, epochs):
+def test_the_epochs_of_a_job_follow_from_the_number_of_images(federation, monkeypatch, given, epochs):
     large = type(TASK.with_model("mobilenet-large")).training_defaults
     monkeypatch.setitem(vars(large), "examples_seen", 50)
     imported(federation, Varied(clients=3))  # five to train on
@@ -151,7 +151,7 @@ def test_no_object_becomes_background(federation):
 
 
 @pytest.mark.parametrize(("has_validation", "validated"), [(False, 2), (True, 10)])
-def test_validation_pictures_are_the_sets_own_or_a_tenth_and_no_client_trains_on_them(
+def test_validation_images_are_the_sets_own_or_a_tenth_and_no_client_trains_on_them(
     federation, has_validation, validated
 ):
     index, _ = imported(federation, Photographs(has_validation=has_validation))
@@ -163,13 +163,13 @@ def test_validation_pictures_are_the_sets_own_or_a_tenth_and_no_client_trains_on
     assert len(set(ids)) == len(ids) == 30
 
 
-def test_a_client_whose_pictures_do_not_fit_into_a_function_is_refused(federation, monkeypatch):
-    monkeypatch.setattr(limits, "CLIENT_PICTURES_BYTES", 3 * 320 * 320 * 3)
+def test_a_client_whose_images_do_not_fit_into_a_function_is_refused(federation, monkeypatch):
+    monkeypatch.setattr(limits, "CLIENT_IMAGES_BYTES", 3 * 320 * 320 * 3)
     with pytest.raises(DataFileInvalid, match=r"client c00 has 4 training images: expected at most 3 .* --clients"):
         imported(federation, Photographs(1, each=4))
 
 
-def test_a_job_gets_the_models_defaults_and_the_validation_pictures(federation):
+def test_a_job_gets_the_models_defaults_and_the_validation_images(federation):
     imported(federation, Photographs())
     request = job(federation, epochs=3, mirror=False)
     wanted = {"model": "mobilenet", "epochs": "3", "mirror": "False", "batch_size": "4", "patience": "0"}

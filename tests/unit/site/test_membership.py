@@ -11,7 +11,7 @@ from edgetrain.contracts import AuditRecord, Availability, SiteAnswer, SiteResul
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataInvalid, DeviceRefused, InvalidRunInput, SiteInvalid
-from edgetrain.federated.sums.tallies import encoded
+from edgetrain.federated.sums.tallies import pack_tally
 from edgetrain.owner import layout
 from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.fleet.devices import list_devices
@@ -168,7 +168,7 @@ def test_the_largest_tally_is_accepted_and_one_of_another_size_is_left_out(opera
     operator.play()
     operator.hand_out(1, "last", is_last=True)
     north = api_of(operator, "north")
-    result = SiteResult(tally=encoded(np.ones(limits.TALLY_NUMBERS, np.int64)))
+    result = SiteResult(tally=pack_tally(np.ones(limits.TALLY_NUMBERS, np.int64)))
     north.site_answer(SiteAnswer(run_id=RUN, ticket=north.site_work(RUN).ticket, result=result))
     operator.collect(1)
     assert json.loads(operator.runs.get(keys.reported_round(RUN, 1)))["sites"] == ["south", "west"]

@@ -190,7 +190,7 @@ def test_folders_of_classes(tmp_path, monkeypatch, splits):
             at,
         )
     spec, stored = imported(PICTURES, images=tmp_path, test_share=None if splits[0] else 0.2)
-    monkeypatch.setattr(class_layout, "MOST_EXAMPLES", 3)
+    monkeypatch.setattr(class_layout, "MAX_EXAMPLES", 3)
     for client in ("north", "south"):
         assert_same(read_examples(tmp_path / client, spec, client, as_imported()), stored[client])
 
@@ -215,11 +215,11 @@ def boxes(folder, form, clients):
 
 
 @pytest.mark.parametrize(("form", "model"), [("coco", "mobilenet"), ("voc", None), ("yolo", None)])
-def test_pictures_with_boxes(tmp_path, monkeypatch, form, model):
+def test_images_with_boxes(tmp_path, monkeypatch, form, model):
     task = get_task("detection")
     model = model or task.model_for(is_generated=True)
     spec, stored = imported(task, model, **{form: boxes(tmp_path / "all", form, ("north", "south"))}, test_share=0.2)
-    monkeypatch.setattr(limits, "CLIENT_PICTURES_BYTES", 1)
+    monkeypatch.setattr(limits, "CLIENT_IMAGES_BYTES", 1)
     examples = read_examples(boxes(tmp_path / "own", form, ("north",)), spec, "north", as_imported())
     assert_same(examples, stored["north"])
     assert ("Validation images, which are neither trained nor tested on: 2" in examples.notes) == (model == "mobilenet")
@@ -232,7 +232,7 @@ def test_blood_cells_with_their_own_splits():
 
 
 @pytest.mark.parametrize("form", ["coco", "voc", "yolo"])
-def test_boxes_have_no_limit_of_pictures(tmp_path, monkeypatch, form):
+def test_boxes_have_no_limit_of_images(tmp_path, monkeypatch, form):
     limited = []
     monkeypatch.setattr("edgetrain.datasets.boxes.annotated_folder.check_clients", lambda _, most: limited.append(most))
     task = get_task("detection").with_labels(("cat", "dog"))
@@ -295,7 +295,7 @@ def test_parquet_gives_the_examples_of_csv_where_pyarrow_is_installed(tmp_path, 
         read_examples(packed, spec_of(ROWS), "north", SiteData())
 
 
-def test_pictures_need_classes_and_a_detector_needs_boxes(tmp_path):
+def test_images_need_classes_and_a_detector_needs_boxes(tmp_path):
     picture(tmp_path / "a.png", 0)
     with pytest.raises(DataFileInvalid, match="expected one folder per class"):
         read_examples(tmp_path, spec_of(PICTURES), "north", SiteData())
@@ -305,7 +305,7 @@ def test_pictures_need_classes_and_a_detector_needs_boxes(tmp_path):
         read_examples(tmp_path, spec_of(get_task("detection")), "north", SiteData())
 
 
-def test_a_share_is_refused_for_pictures_with_their_own_test_split(tmp_path):
+def test_a_share_is_refused_for_images_with_their_own_test_split(tmp_path):
     for at, name in enumerate(("train/cat", "train/dog", "test/cat")):
         picture(tmp_path / name / "a.png", at)
     with pytest.raises(DataFileInvalid, match=r"^test_share cannot be used with data whose own splits"):

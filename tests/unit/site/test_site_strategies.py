@@ -10,7 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import ReportedRound
 from edgetrain.errors import WorkRefused
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.terms import terms_of
+from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.strategies import ditto
 from edgetrain.owner.data import read_examples
 from edgetrain.owner.rules import check_code
@@ -76,7 +76,7 @@ def test_a_users_strategy_runs_only_where_the_policy_names_its_hash(operator: Op
 def test_a_tasks_own_trainer_needs_its_hash_in_the_policy_too(operator: Operator):
     operator.begin()
     operator.select()
-    terms = terms_of(read_run_record(operator.stores.runs, RUN), operator.cohort_record())
+    terms = make_round_terms(read_run_record(operator.stores.runs, RUN), operator.cohort_record())
     terms, rules = terms.model_copy(update={"trainer": "a" * 64}), operator.sites["west"].policy.tasks["toy"]
     check_code(rules.model_copy(update={"trainers": ("a" * 64,)}), terms)
     with pytest.raises(WorkRefused, match=r"trainers does not have a{64}") as refused:

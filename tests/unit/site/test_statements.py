@@ -10,7 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.datasets.tabular.descriptions import describe
 from edgetrain.errors import WorkRefused
-from edgetrain.federated.sums.tallies import sum_of
+from edgetrain.federated.sums.tallies import sum_tallies
 from edgetrain.owner import layout
 from edgetrain.rounds.participants import site_rounds
 from edgetrain.runtime.metrics import tallies
@@ -48,8 +48,8 @@ def test_each_statement_has_a_test():
 
 def sum_last_tallies(operator: Operator):
     """Return the sum of the last evaluation, as the operator can read it."""
-    terms = site_rounds.terms_for(read_run_record(operator.stores.runs, RUN), 1, "evaluate")
-    return sum_of(
+    terms = site_rounds.build_site_terms(read_run_record(operator.stores.runs, RUN), 1, "evaluate")
+    return sum_tallies(
         tallies_in(outcomes_of(operator.rows, terms)), tallies.tally_size(SPEC), terms, operator.stores.keeper
     )
 
@@ -71,7 +71,7 @@ def test_beside_noisy_sites_an_exact_one_sends_only_two_counts(operator: Operato
     operator.collect(1)
     summed = sum_last_tallies(operator)
     others = tallies.with_sum(SPEC, summed.total, "accuracy", 0)
-    assert (len(summed.clients), others[tallies.HEAD :].any(), others[tallies.ROWS] % tallies.MOST_EXAMPLES) == (
+    assert (len(summed.clients), others[tallies.HEAD :].any(), others[tallies.ROWS] % tallies.MAX_EXAMPLES) == (
         3,
         False,
         0,

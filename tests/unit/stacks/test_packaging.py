@@ -152,8 +152,8 @@ def test_a_layer_has_the_files_that_imports_need(installs: Installs, tmp_path: P
     assert not {"python/.lock", "python/bin/f2py", "python/numpy/tests/test_core.py"} & names(archives.dependencies)
     assert "python/ai_edge_litert/interpreter.py" in names(archives.runtime)
     assert "python/ai_edge_litert/libLiteRtGpu.so" not in names(archives.runtime)
-    pictures = {name for name in names(archives.pictures) if "PIL" in name or "pillow" in name}
-    assert pictures == {"python/PIL/_imaging.cpython-313-x86_64-linux-gnu.so", "python/pillow.libs/libjpeg-1.so"}
+    images = {name for name in names(archives.pictures) if "PIL" in name or "pillow" in name}
+    assert images == {"python/PIL/_imaging.cpython-313-x86_64-linux-gnu.so", "python/pillow.libs/libjpeg-1.so"}
     assert {"python/PIL/_avif.cpython-313-x86_64-linux-gnu.so", "python/pillow.libs/libavif-1.so"} < names(
         archives.site
     )

@@ -12,11 +12,11 @@ from stacks.settings import (
     KEYS,
     check_concurrency,
     check_keys,
-    check_places,
     check_region,
+    check_resource_regions,
     check_settings,
-    memory_setting,
-    project_context,
+    read_memory_setting,
+    read_project_context,
 )
 
 ASKED = re.compile(r'(?:try_get_context\(|\bvalue\(\s*)"(\w+)"|(?:SETTING: Final = )"(\w+)"')
@@ -32,7 +32,7 @@ def test_every_setting_that_a_stack_reads_is_known() -> None:
 def test_the_memory_of_functions() -> None:
     def read(given: str | None) -> int:
         node: Any = SimpleNamespace(try_get_context={"client_memory_size": given}.get)
-        return memory_setting(node, "client_memory_size")
+        return read_memory_setting(node, "client_memory_size")
 
     assert (read(None), read("3008")) == (1769, 3008)
     with pytest.raises(UsageError, match="client_memory_size is 20000: expected a whole number from 256 to 10240"):
@@ -40,7 +40,7 @@ def test_the_memory_of_functions() -> None:
 
 
 def test_the_cdks_own_keys_are_ignored() -> None:
-    check_keys(project_context())
+    check_keys(read_project_context())
     check_keys(
         {"aws:cdk:enable-path-metadata": True, "availability-zones:account=1:region=eu-west-1": [], "serve": "objects"}
     )
@@ -96,7 +96,9 @@ CERTIFICATE = "arn:aws:acm:us-east-1:123456789012:certificate/c"
 
 @pytest.mark.parametrize("region", [None, "eu-central-1"])
 def test_resources_in_the_required_region(region: str | None) -> None:
-    check_places({"image_uri": IMAGE, "alarm_topic_arn": TOPIC, "web_certificate": CERTIFICATE, "serve": "x"}, region)
+    check_resource_regions(
+        {"image_uri": IMAGE, "alarm_topic_arn": TOPIC, "web_certificate": CERTIFICATE, "serve": "x"}, region
+    )
 
 
 @pytest.mark.parametrize(

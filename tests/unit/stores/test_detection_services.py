@@ -14,7 +14,7 @@ from botocore.stub import Stubber
 from edgetrain.api.refusals import CODES
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.incoming_pictures import S3PictureStore
+from edgetrain.stores.central.incoming_pictures import S3ImageStore
 
 KEYS = {"aws_access_key_id": "a", "aws_secret_access_key": "s", "region_name": "eu-central-1"}
 ROW = [0, 0.9, 0.1, 0.2, 0.5, 0.75]
@@ -31,14 +31,19 @@ def reply(body: Any, attributes: str = "task=objects;version=3") -> dict[str, An
     return {"Body": StreamingBody(io.BytesIO(raw), len(raw)), "CustomAttributes": attributes}
 
 
+def repeating(call: dict[str, Any]) -> dict[str, Any]:
+    """Return a request whose content type repeats its attributes."""
+    return call | {"ContentType": f'{call["ContentType"]}; attributes="{call.get("CustomAttributes", "")}"'}
+
+
 def detect(client: Any, *, min_score: float | None = None, max_detections: int | None = None) -> Any:
     endpoints = SageMakerEndpoints(client, {"objects": "endpoint-1"})
     return endpoints.detect("objects", b"picture", "image/jpeg", min_score=min_score, max_detections=max_detections)
 
 
-def test_a_picture_goes_to_its_tasks_endpoint_and_rows_come_back(runtime: Any) -> None:
+def test_an_image_goes_to_its_tasks_endpoint_and_rows_come_back(runtime: Any) -> None:
     with Stubber(runtime) as stub:
-        stub.add_response("invoke_endpoint", reply({"prediction": [ROW]}), CALL)
+        stub.add_response("invoke_endpoint", reply({"prediction": [ROW]}), repeating(CALL))
         answer = detect(runtime)
     assert (answer.rows, answer.version) == ([ROW], "3")
     assert isinstance(answer.rows[0][0], int)
@@ -52,9 +57,18 @@ def test_a_picture_goes_to_its_tasks_endpoint_and_rows_come_back(runtime: Any) -
         ({"max_detections": 100}, "max_detections=100"),
     ],
 )
+def test_the_version_may_come_in_the_content_type(runtime: Any) -> None:
+    with Stubber(runtime) as stub:
+        named = {"ContentType": 'application/json; attributes="task=objects;version=12"'}
+        stub.add_response("invoke_endpoint", reply({"prediction": []}, "") | named)
+        assert detect(runtime).version == "12"
+
+
 def test_wishes_are_attributes(runtime: Any, wishes: Any, attributes: str) -> None:
     with Stubber(runtime) as stub:
-        stub.add_response("invoke_endpoint", reply({"prediction": []}), {**CALL, "CustomAttributes": attributes})
+        stub.add_response(
+            "invoke_endpoint", reply({"prediction": []}), repeating({**CALL, "CustomAttributes": attributes})
+        )
         assert detect(runtime, **wishes).rows == []
 
 
@@ -150,7 +164,7 @@ def container_says(stub: Stubber, status: int, code: str, message: str, *, cut: 
 def test_predictions_come_from_the_tasks_endpoint_or_the_shared_one(runtime: Any, task: str, endpoint: str) -> None:
     call = {**ROWS, "EndpointName": endpoint, "CustomAttributes": f"task={task};max_detections=2"}
     with Stubber(runtime) as stub:
-        stub.add_response("invoke_endpoint", reply(b"not parsed", f"task={task};version=4"), call)
+        stub.add_response("invoke_endpoint", reply(b"not parsed", f"task={task};version=4"), repeating(call))
         answer = with_shared(runtime).predict(task, b"a;b\n\xe4;2", "text/csv", max_detections=2)
     assert (answer.body, answer.version) == (b"not parsed", "4")
 
@@ -158,7 +172,7 @@ def test_predictions_come_from_the_tasks_endpoint_or_the_shared_one(runtime: Any
 def test_a_detector_on_the_shared_endpoint_is_asked_for_rows(runtime: Any) -> None:
     call = {**CALL, "EndpointName": "shared-1", "CustomAttributes": "task=cats;format=detections"}
     with Stubber(runtime) as stub:
-        stub.add_response("invoke_endpoint", reply({"prediction": [ROW]}), call)
+        stub.add_response("invoke_endpoint", reply({"prediction": [ROW]}), repeating(call))
         answer = with_shared(runtime).detect("cats", b"picture", "image/jpeg", min_score=None, max_detections=None)
     assert answer.rows == [ROW]
 
@@ -224,7 +238,7 @@ def test_a_self_test_passes_fails_or_has_to_wait(runtime: Any) -> None:
     call = {"EndpointName": "shared-1", "Body": b"{}", "ContentType": "application/json", "Accept": "application/json"}
     endpoints = with_shared(runtime)
     with Stubber(runtime) as stub:
-        stub.add_response("invoke_endpoint", reply({}), {**call, "CustomAttributes": "task=pumps;test=2"})
+        stub.add_response("invoke_endpoint", reply({}), repeating({**call, "CustomAttributes": "task=pumps;test=2"}))
         container_says(stub, 422, "self_test_failed", "the answer differs by 0.3")
         container_says(stub, 503, "busy", "still loading")
         endpoints.test("pumps", 2)
@@ -238,12 +252,12 @@ def test_a_self_test_passes_fails_or_has_to_wait(runtime: Any) -> None:
 
 
 @pytest.mark.parametrize(("name", "metadata"), [("x.jpg", {"Metadata": {"name": "x.jpg"}}), ("", {})])
-def test_a_picture_is_stored_with_its_name_as_metadata(name: str, metadata: Any) -> None:
+def test_an_image_is_stored_with_its_name_as_metadata(name: str, metadata: Any) -> None:
     client = boto3.client("s3", **KEYS)
     call = {"Bucket": "data", "Key": "incoming/1.jpg", "Body": b"p", "ContentType": "image/jpeg", **metadata}
     with Stubber(client) as stub:
         stub.add_response("put_object", {}, call)
-        S3PictureStore(client, "data").keep("incoming/1.jpg", b"p", content_type="image/jpeg", name=name)
+        S3ImageStore(client, "data").keep("incoming/1.jpg", b"p", content_type="image/jpeg", name=name)
 
 
 @pytest.mark.parametrize("code", ["AccessDenied", "SlowDown", "NoSuchBucket", "InternalError"])
@@ -252,5 +266,5 @@ def test_a_bucket_that_refuses_is_busy(code: str) -> None:
     with Stubber(client) as stub:
         stub.add_client_error("put_object", code)
         with pytest.raises(ServiceBusy) as raised:
-            S3PictureStore(client, "data").keep("incoming/1.jpg", b"p", content_type="image/jpeg", name="")
+            S3ImageStore(client, "data").keep("incoming/1.jpg", b"p", content_type="image/jpeg", name="")
     assert raised.value.code == "storage_unavailable"

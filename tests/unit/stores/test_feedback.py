@@ -7,7 +7,7 @@ from botocore.stub import Stubber
 
 from edgetrain.errors import DataInvalid, FeedbackNotFound, FeedbackReviewed, ObjectNotFound, TransientError
 from edgetrain.stores.central.feedback import READS, FeedbackStore
-from tests.helpers.fakes.feedback import PICTURE, FakeDataBucket, FakeFeedback, FakeTable
+from tests.helpers.fakes.feedback import IMAGE, FakeDataBucket, FakeFeedback, FakeTable
 from tests.helpers.fakes.feedback import waiting_feedback as feedback
 
 BOX = (1, 0.1, 0.2, 0.5, 0.75)
@@ -18,20 +18,20 @@ LATER = "2026-01-03T00:00:00+00:00"
 def filled(*names: str, task: str = "objects", page_items: int = 1_000) -> FeedbackStore:
     store = FakeFeedback(FakeTable(page_items=page_items)).store
     for name in names:
-        store.add(feedback(name, task=task), PICTURE, media_type="image/jpeg")
+        store.add(feedback(name, task=task), IMAGE, media_type="image/jpeg")
     return store
 
 
 def test_what_is_added_twice_is_there_once() -> None:
     fake = FakeFeedback()
-    first = fake.store.add(feedback(), PICTURE, media_type="image/jpeg")
-    again = fake.store.add(feedback(created_at=LATER), PICTURE, media_type="image/jpeg")
+    first = fake.store.add(feedback(), IMAGE, media_type="image/jpeg")
+    again = fake.store.add(feedback(created_at=LATER), IMAGE, media_type="image/jpeg")
     assert first == again == feedback()
-    assert fake.data.objects == {"feedback/objects/f.jpg": [PICTURE]}
+    assert fake.data.objects == {"feedback/objects/f.jpg": [IMAGE]}
     assert fake.data.content_types == {"feedback/objects/f.jpg": "image/jpeg"}
 
 
-def test_the_picture_is_there_before_its_row() -> None:
+def test_the_image_is_there_before_its_row() -> None:
     """If the process is killed in between, an image without a row remains, which the next attempt uses. A row always has its image."""
 
     class Killed(FakeTable):
@@ -40,27 +40,27 @@ def test_the_picture_is_there_before_its_row() -> None:
 
     fake = FakeFeedback(Killed())
     with pytest.raises(KeyboardInterrupt):
-        fake.store.add(feedback(), PICTURE, media_type="image/jpeg")
+        fake.store.add(feedback(), IMAGE, media_type="image/jpeg")
     assert "feedback/objects/f.jpg" in fake.data
     fake.table = FakeTable()
-    assert fake.store.add(feedback(), PICTURE, media_type="image/jpeg") == feedback()
+    assert fake.store.add(feedback(), IMAGE, media_type="image/jpeg") == feedback()
 
 
-def test_a_picture_is_read_and_compared() -> None:
+def test_an_image_is_read_and_compared() -> None:
     fake = FakeFeedback()
-    added = fake.store.add(feedback(), PICTURE, media_type="image/jpeg")
-    assert fake.store.picture(added) == PICTURE
-    assert fake.store.picture_address(added, seconds=9) == "https://data.example/feedback/objects/f.jpg?expires=9"
+    added = fake.store.add(feedback(), IMAGE, media_type="image/jpeg")
+    assert fake.store.picture(added) == IMAGE
+    assert fake.store.image_address(added, seconds=9) == "https://data.example/feedback/objects/f.jpg?expires=9"
     fake.data.put(added.picture_key, b"another picture")
     with pytest.raises(DataInvalid):
         fake.store.picture(added)
 
 
 @pytest.mark.parametrize("extension", ["jpg", "png"])
-def test_an_incoming_picture_is_found_by_its_id(extension: str) -> None:
+def test_an_incoming_image_is_found_by_its_id(extension: str) -> None:
     data = FakeDataBucket()
-    data.put(f"incoming/p.{extension}", PICTURE)
-    assert FakeFeedback(data=data).store.incoming("p") == PICTURE
+    data.put(f"incoming/p.{extension}", IMAGE)
+    assert FakeFeedback(data=data).store.incoming("p") == IMAGE
     with pytest.raises(ObjectNotFound):
         FakeFeedback(data=data).store.incoming("q")
 
@@ -88,7 +88,7 @@ def test_of_two_concurrent_decisions_one_counts() -> None:
     """Both read the row while it is pending. The write's condition decides."""
     fake = FakeFeedback()
     store = fake.store
-    store.add(feedback(), PICTURE, media_type="image/jpeg")
+    store.add(feedback(), IMAGE, media_type="image/jpeg")
     read = fake.table.get_item
 
     def overtaken(**asked: Any) -> dict[str, Any]:
@@ -146,7 +146,7 @@ def test_what_is_asked_of_dynamodb(dynamodb: Stubber) -> None:
     item = {**key, "body": {"S": row.model_dump_json()}, "status": {"S": "PENDING"}}
     put = {"TableName": "table", "Item": item, "ConditionExpression": "attribute_not_exists(PK)"}
     dynamodb.add_response("put_item", {}, put)
-    assert store.add(row, PICTURE, media_type="image/jpeg") == row
+    assert store.add(row, IMAGE, media_type="image/jpeg") == row
     query = {
         "TableName": "table",
         "ConsistentRead": True,

@@ -11,7 +11,7 @@ from botocore.stub import Stubber
 
 from edgetrain import limits
 from edgetrain.errors import TransientError
-from edgetrain.stores.sessions import MOST_SESSIONS, SPARE_SECONDS, RoleSessions, acting, shared_session
+from edgetrain.stores.sessions import MAX_SESSIONS, SPARE_SECONDS, RoleSessions, acting, shared_session
 
 ROLE = "arn:aws:iam::123456789012:role/client-data"
 NOW = 1_800_000_000.0
@@ -75,10 +75,10 @@ def test_a_session_is_renewed_before_it_could_end_in_the_middle_of_an_invocation
 
 
 def test_sessions_do_not_pile_up(sessions: RoleSessions, sts: Tokens) -> None:
-    for number in range(MOST_SESSIONS + 1):
+    for number in range(MAX_SESSIONS + 1):
         token(sessions, f"c{number}")
     token(sessions, "c0")
-    assert len(sts.asked) == MOST_SESSIONS + 2
+    assert len(sts.asked) == MAX_SESSIONS + 2
 
 
 def test_a_long_id_is_cut_in_the_name_and_whole_in_the_tag(sessions: RoleSessions, sts: Tokens) -> None:

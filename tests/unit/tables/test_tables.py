@@ -298,7 +298,7 @@ def test_one_clear_fraction_decides_for_its_column(tmp_path, row):
 
 
 def test_too_many_rows_are_refused(tmp_path, monkeypatch):
-    monkeypatch.setattr(reading, "MOST_ROWS", 1000)
+    monkeypatch.setattr(reading, "MAX_ROWS", 1000)
     row = "1,2,3,low\n"
     assert len(read(tmp_path, "a,b,c,label\n" + row * 1000).y) == 1000
     assert "has too many rows: expected at most 1,000 in a file" in refusal(tmp_path, "a,b,c,label\n" + row * 1001)

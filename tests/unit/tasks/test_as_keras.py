@@ -10,10 +10,10 @@ from sklearn.utils import compute_class_weight
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import DataFileInvalid, ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode
 from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.tasks.settings import settings_of
 from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler import building
@@ -323,7 +323,7 @@ def test_exports_equal_the_published_model_or_are_not_written(tmp_path):
 
     built = building.build_program(task(4.0))
     weights = decode(built.files[keys.WEIGHTS_FILE])
-    frozen = frozen_with(built.files[keys.TEMPLATE_FILE], built.spec, weights)
+    frozen = fill_template(built.files[keys.TEMPLATE_FILE], built.spec, weights)
     for save, name in ((save_keras, "model.keras"), (save_onnx, "model.onnx")):
         with pytest.raises(
             UsageError, match=r"has changed since the version was trained \(it differs from model\.tflite"

@@ -21,9 +21,9 @@ def handwriting():
     """Return handwritten digits in the size of letters in an image: paper is 1.0, ink is 0.0."""
     data = get_task("digits").load()
     x, edge = np.ones((300, SIDE, SIDE, 1), np.float32), (SIDE - HEIGHT) // 2
-    for picture, digit in zip(x, data.x, strict=False):
+    for image, digit in zip(x, data.x, strict=False):
         enlarged = Image.fromarray(1 - digit[..., 0]).resize((HEIGHT, HEIGHT), Image.Resampling.BILINEAR)
-        picture[edge:-edge, edge:-edge, 0] = enlarged
+        image[edge:-edge, edge:-edge, 0] = enlarged
     return x, data.y[: len(x)]
 
 

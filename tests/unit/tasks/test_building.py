@@ -18,7 +18,7 @@ from edgetrain.federated import weights
 from edgetrain.runtime.litert_engine import LiteRTEngine
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.library import load_library
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.support.installation import install_command
 from edgetrain.tasks.compiler import building, built_programs, exporting, templates
 from edgetrain.tasks.compiler.building import BuiltProgram, build_program, default_cache, load_or_build
@@ -295,8 +295,16 @@ def test_every_source_of_the_key_exists():
 def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     """Otherwise the cache would return an earlier program after an upgrade."""
     # These modules find tasks, check and store programs, or report errors: they do not change a program's bytes.
-    without_effect = {"contracts", "errors", "support.installation", "keys", "limits", "support.user_cache"}
-    without_effect |= {"runtime.engines", "runtime.examples", "runtime.program", "checks.sentences"}
+    without_effect = {
+        "contracts",
+        "errors",
+        "support.installation",
+        "support.array_types",
+        "keys",
+        "limits",
+        "support.user_cache",
+    }
+    without_effect |= {"runtime.engines", "runtime.examples", "runtime.training_program", "checks.sentences"}
     without_effect |= {"text.source_lines", "tasks.compiler.built_programs", "tasks.files.loading", "tasks.silence"}
     # These check a program against Keras, or compute the key itself.
     without_effect |= {"tasks.compiler.checking", "tasks.compiler.reference", "tasks.compiler.fingerprints"}

@@ -5,8 +5,8 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.federated.protocol.assignment import draws_of
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.variables import program_variables
 from tests.helpers.models.layer_table import CLASSES, VECTOR, bounded
 from tests.helpers.models.networks import exported_of
@@ -29,7 +29,7 @@ def test_steps_equal_those_of_keras(optimizer, engine):
         steps=STEPS, batch_size=EXAMPLES, shuffle=False, optimizer=optimizer, learning_rate=RATE / 10
     )
     program = TrainingProgram(made.program, made.spec, engine)
-    found = program.train(before, x, {"y": y}, settings, draws_of(1, 1, "c"), deadline=None).weights
+    found = program.train(before, x, {"y": y}, settings, make_client_rng(1, 1, "c"), deadline=None).weights
 
     model = keras.models.clone_model(made.model)
     variables = program_variables(model)

@@ -14,7 +14,7 @@ from tests.helpers.fakes.detr import QUERIES, reference, tiny_weights
 INPUT = DetectorInput(height=70, width=100, scale=detr.INPUT.scale, offset=detr.INPUT.offset)
 CATEGORIES = (1, 2, 4, 5)
 WEIGHTS = tiny_weights()
-PICTURE = np.random.default_rng(1).integers(0, 256, (7, 10, 3), np.uint8).repeat(10, 0).repeat(10, 1)
+IMAGE = np.random.default_rng(1).integers(0, 256, (7, 10, 3), np.uint8).repeat(10, 0).repeat(10, 1)
 
 
 def detector_of(folder, weights, *, compact: bool) -> Detector:
@@ -35,11 +35,11 @@ def detector_of(folder, weights, *, compact: bool) -> Detector:
 
 @pytest.mark.parametrize(("compact", "tolerance"), [(False, 1e-5), (True, 5e-3)])
 def test_the_detections_are_the_queries_of_the_reference(tmp_path, compact, tolerance):
-    probabilities, boxes = reference(WEIGHTS, PICTURE)
+    probabilities, boxes = reference(WEIGHTS, IMAGE)
     of_classes = probabilities[:, CATEGORIES]
     corners = np.hstack([boxes[:, :2] - boxes[:, 2:] / 2, boxes[:, :2] + boxes[:, 2:] / 2]).clip(0, 1)
     expected = np.column_stack([of_classes.argmax(1), of_classes.max(1), corners])
-    found = np.array([one.row() for one in detector_of(tmp_path, WEIGHTS, compact=compact).detect(PICTURE)])
+    found = np.array([one.row() for one in detector_of(tmp_path, WEIGHTS, compact=compact).detect(IMAGE)])
     differences = np.abs(expected[:, None] - found).max(axis=2)
     assert sorted(differences.argmin(axis=1)) == list(range(QUERIES))
     assert differences.min(axis=1).max() < tolerance
@@ -52,7 +52,7 @@ def test_a_certain_class_and_an_empty_box_give_finite_numbers(tmp_path):
         "class_labels_classifier.bias": np.array([0, 0, 200, 0, 0, 0, 0], np.float32),
         "bbox_predictor.layers.2.bias": np.array([0, 0, -200, 0], np.float32),
     }
-    best, *_ = detector_of(tmp_path, extreme, compact=True).detect(PICTURE)
+    best, *_ = detector_of(tmp_path, extreme, compact=True).detect(IMAGE)
     assert (best.label, best.score, best.xmax - best.xmin) == (1, pytest.approx(1), pytest.approx(0, abs=1e-6))
 
 

@@ -12,7 +12,7 @@ from keras import Input, Model, layers
 from edgetrain import keys
 from edgetrain.detection.centres import BOXES, LOGITS, NO_CENTRE, read_answer
 from edgetrain.errors import ModelDiverged, UsageError
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.frozen_model import FrozenModel
 from edgetrain.tasks.compiler import exporting, freezing, templates, variables
@@ -69,7 +69,7 @@ def central(model):
 def federated(model):
     spec = squares.spec_of(model)
     template = templates.template_of(model, spec)
-    return frozen_with(
+    return fill_template(
         template.body, spec.model_copy(update={"frozen": template.places}), variables.program_weights(model)
     )
 
@@ -118,8 +118,8 @@ def test_peaks_are_exactly_those_of_the_integer_logits(in_place):
     builder = flatbuffers.Builder()
     builder.Finish(parsed.Pack(builder), file_identifier=b"TFL3")
     model = FrozenModel(bytes(builder.Output()), in_place=in_place)
-    for picture in PICTURES:
-        model.run(picture, BOXES)
+    for image in PICTURES:
+        model.run(image, BOXES)
         every = np.pad(model.read("all", lowest=NO_CENTRE), ((0, 0), (0, 0), (0, 4)))
         np.testing.assert_array_equal(model.read(LOGITS, lowest=NO_CENTRE), read_answer(every)[LOGITS])
 

@@ -7,7 +7,7 @@ from onnxruntime import InferenceSession
 
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks import onnx_files
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build

@@ -14,7 +14,7 @@ from edgetrain.errors import TaskInvalid
 from edgetrain.federated.weights import decode
 from edgetrain.runtime import signatures
 from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler import exporting, variables
 from edgetrain.tasks.compiler.building import build_program

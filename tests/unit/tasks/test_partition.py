@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from edgetrain.tasks.partition import FEWEST_EXAMPLES, dirichlet, groups_of
+from edgetrain.tasks.partition import MIN_EXAMPLES, dirichlet, groups_of
 
 LABELS = np.repeat(np.arange(10), 40)
 
@@ -21,7 +21,7 @@ def test_every_example_has_one_owner_and_every_client_some(labels, clients, alph
     parts = dirichlet(np.array(labels), clients, alpha, seed)
     assert len(parts) == clients
     assert sorted(np.concatenate(parts).tolist()) == list(range(len(labels)))
-    assert min(map(len, parts)) >= FEWEST_EXAMPLES
+    assert min(map(len, parts)) >= MIN_EXAMPLES
 
 
 def test_the_seed_decides():

@@ -65,7 +65,7 @@ def test_a_few_dozen_photographs_give_a_good_detector(federated):
     assert metrics["constant_ap50"] < 0.2
 
 
-def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_pictures(federated):
+def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_images(federated):
     result = federated[1]
     quality = result.verdict.quality
     assert not result.verdict.is_poor

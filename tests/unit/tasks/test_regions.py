@@ -27,7 +27,7 @@ def plain_boxes(rows, cells):
     for label, xmin, ymin, xmax, ymax, crowd in np.asarray(rows, np.float64):
         if label < 0 or crowd:
             continue
-        bump = plain_targets([(0, xmin, ymin, xmax, ymax, 0)], cells, regions.LEAST_SPREAD)[0][..., 0]
+        bump = plain_targets([(0, xmin, ymin, xmax, ymax, 0)], cells, regions.MIN_SPREAD)[0][..., 0]
         height, width = ymax - ymin, xmax - xmin
         for row, column in np.argwhere(bump > highest):
             offsets = (ymin + ymax) / 2 * cells - row - 0.5, (xmin + xmax) / 2 * cells - column - 0.5
@@ -40,7 +40,7 @@ def plain_boxes(rows, cells):
 
 def plain_loss(answer, rows):
     """Return the loss for one image's output [cells, cells, classes + 4]."""
-    heat, _, crowded = plain_targets(rows, len(answer), regions.LEAST_SPREAD)
+    heat, _, crowded = plain_targets(rows, len(answer), regions.MIN_SPREAD)
     boxes, weights = plain_boxes(rows, len(answer))
     p = tf.sigmoid(answer[..., :CLASSES])
     elsewhere = -((1 - heat) ** 4) * p**2 * tf.math.log(1 - p) * (1 - crowded[..., None])
@@ -51,12 +51,12 @@ def plain_loss(answer, rows):
 def plain_soft_loss(answer, rows):
     """Return `soft_regions` for one image's output."""
     cells = len(answer)
-    heat, _, crowded = plain_targets(rows, cells, regions.LEAST_SPREAD)
+    heat, _, crowded = plain_targets(rows, cells, regions.MIN_SPREAD)
     boxes, box_weights = plain_boxes(rows, cells)
     weights, names, owners = np.ones_like(heat) * (1 - crowded[..., None]), np.zeros_like(heat), {}
     for label, *box, crowd in np.asarray(rows, np.float64):
         if label >= 0 and not crowd:
-            bump = plain_targets([(0, *box, 0)], cells, regions.LEAST_SPREAD)[0][..., 0]
+            bump = plain_targets([(0, *box, 0)], cells, regions.MIN_SPREAD)[0][..., 0]
             for cell in np.ndindex(bump.shape):
                 if bump[cell] > owners.get(cell, [0.02])[0]:
                     owners[cell] = bump[cell], bump.sum(), int(label)
@@ -100,7 +100,7 @@ def test_classes_are_processed_in_groups_if_there_are_many(monkeypatch):
     monkeypatch.setattr(regions, "PAIRS_AT_ONCE", 6)
     found = regions.targets_of(tf.constant(objects_of("three")), FINE, FINE, CLASSES)
     np.testing.assert_allclose(
-        found.heat[:, :, 0], plain_targets(PICTURES["three"], FINE, regions.LEAST_SPREAD)[0], atol=1e-5
+        found.heat[:, :, 0], plain_targets(PICTURES["three"], FINE, regions.MIN_SPREAD)[0], atol=1e-5
     )
 
 

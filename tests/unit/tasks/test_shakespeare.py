@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated import templates, weights
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.plays import lines_of_role
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS, LENGTH, Shakespeare, examples_of
 from edgetrain.tasks.compiler.building import load_or_build
@@ -69,7 +69,7 @@ def test_the_small_network_learns_to_write(tmp_path, monkeypatch, capsys):
 
     (tmp_path / "model").mkdir()
     (tmp_path / "model" / "task.json").write_bytes(built.files["task.json"])
-    frozen = templates.frozen_with(built.files["model.template"], built.spec, trained.weights)
+    frozen = templates.fill_template(built.files["model.template"], built.spec, trained.weights)
     (tmp_path / "model" / "model.tflite").write_bytes(frozen)
     section = (ROOT / "docs" / "tasks.md").read_text().partition("### Generate text")[2]
     (script,) = re.findall(r"```python\n(.*?)```", section, re.DOTALL)

@@ -24,7 +24,7 @@ def job():
 def test_a_version_of_before_has_no_statistics():
     made = job()
     base = {name: array + 1 for name, array in program_weights(made.model).items() if "moving" not in name}
-    made.begin_with(base)
+    made.load_base_weights(base)
     after = program_weights(made.model)
     for name, array in base.items():
         np.testing.assert_array_equal(after[name], array)
@@ -35,4 +35,4 @@ def test_weights_of_another_model_are_refused():
     base = program_weights(job().model)
     del base["norm/gamma"]
     with pytest.raises(TrainingJobInvalid, match="belong to another model"):
-        job().begin_with(base)
+        job().load_base_weights(base)

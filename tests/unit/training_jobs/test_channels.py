@@ -20,7 +20,7 @@ from training_jobs.folders import TEST, TRAIN, JobFolders
 
 
 @pytest.mark.slow
-def test_pictures_and_boxes_match_the_clients(tmp_path):
+def test_images_and_boxes_match_the_clients(tmp_path):
     def large(document):
         document["images"][0].update(width=8000, height=4000)
         document["annotations"][0]["bbox"] = [2000, 1000, 4000, 2000]
@@ -42,7 +42,7 @@ def test_pictures_and_boxes_match_the_clients(tmp_path):
         channel = job.channel(name)
         (channel / "pictures").mkdir(parents=True)
         (channel / annotations.name).write_bytes(federation.data.get(annotations.key))
-        for key in federation.data.keys(keys.pictures_prefix("detection")):
+        for key in federation.data.keys(keys.images_prefix("detection")):
             (channel / "pictures" / key.rsplit("/", 1)[-1]).write_bytes(federation.data.get(key))
         read, examples = read_channel(job, name, task), weights.decode(federation.data.get(client.key))
         assert read.labels == ("person", "dog")

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from edgetrain.federated import orthogonal
-from training_jobs.optimizer import RATE_SHARE, Optimizer
+from training_jobs.optimizer import PRETRAINED_RATE_FACTOR, Optimizer
 
 pytestmark = pytest.mark.tensorflow
 
@@ -26,9 +26,9 @@ def test_matrices_follow_muon_if_it_is_chosen_and_all_else_follows_adam(muon):
         for name in ("kernel", "pretrained"):
             momenta[name] = 0.9 * momenta[name] + gradients[name]
             ahead = (gradients[name] + 0.9 * momenta[name]).reshape(-1, SHAPES[name][-1]).astype(float)
-            moved[name] = moved[name] - 0.1 * orthogonal.direction(ahead).reshape(SHAPES[name])
+            moved[name] = moved[name] - 0.1 * orthogonal.orthogonalise_momentum(ahead).reshape(SHAPES[name])
     for name, variable in ours.items():
         wanted = moved[name] if muon and name in ("kernel", "pretrained") else plain[name].numpy()
-        found = variable.numpy() / (RATE_SHARE if name == "pretrained" else 1)
+        found = variable.numpy() / (PRETRAINED_RATE_FACTOR if name == "pretrained" else 1)
         np.testing.assert_allclose(found, wanted, atol=2e-4, err_msg=name)
     assert len(optimizer.variables) == len(adam.variables) + 2 * muon  # checkpoints keep the momenta

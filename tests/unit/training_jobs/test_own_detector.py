@@ -58,7 +58,7 @@ def own(job, tmp_path, monkeypatch):
     for name, text in files.items():
         (folder / name).write_text(text)
     monkeypatch.chdir(folder)
-    monkeypatch.setattr("training_jobs.outputs._golden", lambda *_: None)  # the job writes no model.tflite
+    monkeypatch.setattr("training_jobs.outputs._choose_golden_test", lambda *_: None)  # the job writes no model.tflite
     task = get_task("my coins.py")
     source = DataOptions(yolo=write_set(tmp_path / "set", 20, 4), clients=2).data(task, 0)
     job.channels({name: {} for name in write_channels(job.folders, source.fit(task), source)})
@@ -119,7 +119,7 @@ def test_views_are_new_in_each_epoch_and_mosaics_end_early_and_show_only_trainin
     for epoch in (17, 18, 17):
         learner.epoch(epoch)
     assert [list(views.partners) for views, _, _ in calls] == [[0, 2, 3]] * 3 + [[]] * 3 + [[0, 2, 3]] * 3
-    seen = [picture.tobytes() for _, pictures, some in computed for picture in pictures[some]]
+    seen = [image.tobytes() for _, images, some in computed for image in images[some]]
     assert (len(set(seen)), seen[6:]) == (6, seen[:3])
 
 
@@ -147,4 +147,4 @@ def test_a_job_measures_what_the_model_answers_with_any_slope():
     task = type("Leaky", (Digits,), {"models": lambda self: {"leaky": leaky}})()
     x = np.random.default_rng(0).standard_normal((4, 8, 8, 1)).astype(np.float32)
     learner = Learner(task, "leaky", x, np.zeros(4), np.arange(4), Hyperparameters(task="digits", batch_size=4))
-    np.testing.assert_allclose(learner.answers(x), learner.model(x), atol=1e-5)
+    np.testing.assert_allclose(learner.predict(x), learner.model(x), atol=1e-5)

@@ -13,13 +13,13 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import JOB_METRICS, TaskSpec
 from edgetrain.federated import weights
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.registry import get_task
 from training_jobs import fitting
 from training_jobs.checkpoints import Checkpoints
-from training_jobs.fitting import CORRECTED_SHARE, more_often, split
+from training_jobs.fitting import CORRECTED_SHARE, oversample_corrected, split_off_validation
 from training_jobs.folders import BASE_VARIABLE, DEFAULT_BASE, JobFolders
 from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import LOSSES_AT_ONCE
@@ -69,7 +69,7 @@ def test_weights_count_in_training_and_validation_and_padding_nowhere(tmp_path):
     logits = np.asarray(fitted.model(x), np.float64)
     losses = np.log(np.exp(logits).sum(-1)) - np.take_along_axis(logits, y[..., None], -1)[..., 0]
     weighted = losses * given * np.where(y == 2, 5, 1)
-    for name, rows in zip(("train_loss", "validation_loss"), split(40, wanted), strict=True):
+    for name, rows in zip(("train_loss", "validation_loss"), split_off_validation(40, wanted), strict=True):
         assert fitted.metrics[name] == pytest.approx(weighted[rows][x[rows] > 0].mean(), rel=1e-4)
     assert fitted.metrics["loss"] == pytest.approx(losses[x > 0].mean(), rel=1e-4)
 
@@ -220,7 +220,7 @@ def test_what_sagemaker_adds_to_the_hyperparameters_is_left_out(job):
 
 @pytest.mark.parametrize(("examples", "share", "held_out"), [(100, 0.1, 10), (2, 0.1, 1), (3, 0.99, 2), (1, 0.5, 1)])
 def test_training_and_validation_share_no_example(examples, share, held_out):
-    train_rows, validation = split(examples, Hyperparameters(task="digits", validation_share=share))
+    train_rows, validation = split_off_validation(examples, Hyperparameters(task="digits", validation_share=share))
     assert len(validation) == held_out
     assert len(train_rows) >= 1
     if examples > 1:
@@ -254,7 +254,7 @@ def test_a_job_begins_with_the_base_version(job, capsys):
 def test_what_people_corrected_is_seen_more_often(corrected, times):
     """Corrections are at least a quarter of an epoch. The validation data has none of them."""
     rows = np.arange(30)
-    seen = more_often(rows, (*corrected, 77))
+    seen = oversample_corrected(rows, (*corrected, 77))
     assert sorted(set(seen)) == list(rows)
     assert {int(np.sum(seen == row)) for row in corrected} <= {times}
     share = np.isin(seen, corrected).mean()

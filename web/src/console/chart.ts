@@ -17,7 +17,7 @@ export type Line = readonly Point[];
 /** Number of lines that differ in colour and dashes (`chart.css`). */
 export const MOST_LINES = 8;
 /** A line with more points has no dot on each. */
-const MOST_DOTS = 30;
+const MAX_DOTS = 30;
 
 /** Draw lines. The image is hidden from screen readers: a table or a text near it has to say the same. */
 export function chart(title: string, isShare: boolean, lines: readonly Line[], step = "round"): HTMLElement {
@@ -49,7 +49,7 @@ export function chart(title: string, isShare: boolean, lines: readonly Line[], s
       shape("polygon", { points: [...edge(1), ...edge(0).reverse()].join(" ") }),
       shape("polyline", { points: points.map(({ round, value }) => `${x(round)},${y(value)}`).join(" ") }),
     );
-    const dots = points.length <= MOST_DOTS && lines.length === 1 ? points : points.slice(-1);
+    const dots = points.length <= MAX_DOTS && lines.length === 1 ? points : points.slice(-1);
     plot.append(
       stretched,
       ...dots.map(({ round, value }) =>

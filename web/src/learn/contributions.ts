@@ -20,7 +20,7 @@ const KINDS: Kinds = {
   413: "update-refused",
 };
 /** Maximum number of uploads of an update. */
-const MOST_UPLOADS = 3;
+const MAX_UPLOADS = 3;
 
 /** The service has no work for this browser now. */
 export interface NoWork {
@@ -88,7 +88,7 @@ export class Contributions {
     const [update, examples] = [trained.update, reportedExamples(work, trained.examples)];
     const { loss, seconds } = privacy ? { loss: null, seconds: null } : trained; // noise covers neither
     const offer = postRequest({ ticket, num_examples: examples, size: update.length, sha256, loss, seconds });
-    for (let remaining = MOST_UPLOADS; ; remaining--) {
+    for (let remaining = MAX_UPLOADS; ; remaining--) {
       const reply = await this.#offer(roundId, offer);
       if (parseResponse(() => flag(reply["counted"], "counted"))) {
         return;

@@ -1,4 +1,4 @@
-/** Draws a client's random numbers, such as the order of its examples: the same as `draws_of` in
+/** Draws a client's random numbers, such as the order of its examples: the same as `make_client_rng` in
  * `edgetrain/runtime/steps.py`.
  *
  * The generator is NumPy's `default_rng`: M. E. O'Neill's PCG64 (XSL-RR, "PCG: A Family of Simple Fast Space-Efficient

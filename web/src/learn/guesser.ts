@@ -9,7 +9,7 @@ import { examplesOf, type Handwriting, handwritingIn } from "./handwriting";
 import type { Trainer } from "./trainer";
 
 /** Larger models are not downloaded for a guess. */
-const MOST_BYTES = 30e6;
+const MAX_BYTES = 30e6;
 
 /** A published version, or the model that this browser trained in a round. */
 export type Source = { readonly version: number } | { readonly round: number };
@@ -92,7 +92,7 @@ export class Guesser {
       program === undefined ||
       spec === undefined ||
       weights === undefined ||
-      program.size + weights.size > MOST_BYTES
+      program.size + weights.size > MAX_BYTES
     ) {
       throw new Failure("no-guess");
     }

@@ -32,8 +32,8 @@ class Device:
         camera.mkdir(parents=True, exist_ok=True)
         for old in camera.iterdir():
             old.unlink()
-        for picture in pictures:
-            (camera / picture.name).write_bytes(picture.body)
+        for image in pictures:
+            (camera / image.name).write_bytes(image.body)
         printed = self._run("run", "--task", TASK, "--camera", str(camera), "--send", send, "--once")
         lines = [json.loads(line) for line in printed.splitlines()]
         found = {line["picture"]: line["detections"] for line in lines}

@@ -67,8 +67,8 @@ def score(pictures: Sequence[Sight], found: Found, labels: Sequence[str]) -> flo
     most = max(len(sight.objects) for sight in pictures)
     truths = np.zeros((len(pictures), most, OBJECT_NUMBERS), np.float32)
     truths[:, :, 0] = -1
-    for picture, sight in zip(truths, pictures, strict=True):
-        picture[: len(sight.objects), :5] = sight.objects
+    for image, sight in zip(truths, pictures, strict=True):
+        image[: len(sight.objects), :5] = sight.objects
     detections = [[Detection(int(row[0]), *row[1:]) for row in found.get(sight.name, [])] for sight in pictures]
     return average_precision(detections, truths, labels)["ap50"]
 
@@ -94,11 +94,11 @@ def sheet(pictures: Sequence[Sight], found: Sequence[Found], labels: Sequence[st
 
     rows = []
     for by_name in found:
-        drawn = [_drawn(picture, by_name.get(picture.name, []), labels) for picture in pictures]
+        drawn = [_drawn(image, by_name.get(image.name, []), labels) for image in pictures]
         rows.append(np.concatenate(drawn, axis=1))
     Image.fromarray(np.concatenate(rows)).save(out)
 
 
-def _drawn(picture: Sight, rows: list[list[float]], labels: Sequence[str]) -> Any:
+def _drawn(image: Sight, rows: list[list[float]], labels: Sequence[str]) -> Any:
     boxes = [_Drawn(int(label), f"{labels[int(label)]}", *edges) for label, _score, *edges in rows]
-    return np.asarray(draw(read_picture(picture.body).rgb, boxes))
+    return np.asarray(draw(read_picture(image.body).rgb, boxes))

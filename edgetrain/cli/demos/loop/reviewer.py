@@ -16,10 +16,10 @@ def review(feedback: FeedbackStore, wrong: Mapping[str, Sight], most: int) -> in
     accepted = 0
     now = datetime.now(UTC).isoformat(timespec="seconds")
     for row in list(feedback.rows(TASK, "PENDING")):
-        picture = wrong.get(row.sha256)
-        if picture is None or accepted == most:
+        image = wrong.get(row.sha256)
+        if image is None or accepted == most:
             feedback.review(TASK, row.id, "REJECTED", reviewed_at=now)
             continue
-        feedback.review(TASK, row.id, "ACCEPTED", objects=picture.objects, reviewed_at=now)
+        feedback.review(TASK, row.id, "ACCEPTED", objects=image.objects, reviewed_at=now)
         accepted += 1
     return accepted

@@ -41,8 +41,8 @@ def erase_client(
     federation.data.delete(states)
     objects += len({version.key for version in states})
     trainings = [training for training in _trainings_of(federation, task) if training.dataset_id in retired]
-    with_pictures = {index.dataset_id for index in indexes if index.pictures is not None}
-    objects += _delete_reports(federation, [one.training_id for one in trainings if one.dataset_id in with_pictures])
+    with_images = {index.dataset_id for index in indexes if index.pictures is not None}
+    objects += _delete_reports(federation, [one.training_id for one in trainings if one.dataset_id in with_images])
     rounds = {row.run_id: erased_rounds(federation.runs, row.run_id, client) for row in runs}
     current = find_index(federation.data, task)
     return ErasedDocument(

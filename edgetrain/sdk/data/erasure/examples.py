@@ -50,15 +50,15 @@ def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     indexes, stored = read_indexes(data, task), list(data.versions(keys.datasets_prefix(task)))
     used = {key for index in indexes if not index.erased for key in _common_keys(index)}
     unused = {version.key for version in stored if keys.COMMON_DATA.fullmatch(version.key)} - used
-    pictures = _pictures_in(data, task, unused)
-    if pictures:
-        pictures -= _pictures_in(data, task, used)
+    images = _images_in(data, task, unused)
+    if images:
+        images -= _images_in(data, task, used)
     own = {version.key for version in stored if _owner_of(version.key) == client}
-    for doomed in (pictures, unused, own):  # images first, because only COCO files name them
+    for doomed in (images, unused, own):  # images first, because only COCO files name them
         data.delete([version for version in stored if version.key in doomed])
     replaced = {keys.dataset_index(task, index.dataset_id) for index in indexes if index.erased}
     data.delete([version for version in stored if version.key in replaced and not version.is_latest])
-    return len((pictures | unused | own) & {version.key for version in stored})
+    return len((images | unused | own) & {version.key for version in stored})
 
 
 def _owner_of(key: str) -> str | None:
@@ -67,11 +67,11 @@ def _owner_of(key: str) -> str | None:
 
 
 def _common_keys(index: DataIndex) -> Iterator[str]:
-    pictures = [] if index.pictures is None else [file for _, file in index.pictures]
-    return (file.key for file in (index.test, index.validation, *pictures) if file is not None)
+    images = [] if index.pictures is None else [file for _, file in index.pictures]
+    return (file.key for file in (index.test, index.validation, *images) if file is not None)
 
 
-def _pictures_in(data: ObjectStore, task: str, files: Iterable[str]) -> set[str]:
+def _images_in(data: ObjectStore, task: str, files: Iterable[str]) -> set[str]:
     """Return the keys of the images that the COCO files among these name."""
     documents = (json.loads(data.get(key)) for key in files if key.endswith(".json") and data.find(key) is not None)
-    return {keys.pictures_prefix(task) + image["file_name"] for coco in documents for image in coco["images"]}
+    return {keys.images_prefix(task) + image["file_name"] for coco in documents for image in coco["images"]}

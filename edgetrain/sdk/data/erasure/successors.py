@@ -60,7 +60,7 @@ def store_successor(federation: Federation, index: DataIndex, client: str) -> Da
         changes["validation"] = _store_rows(data, key, _tensors(data, index.validation), kept) if kept.any() else None
         changes["validation_examples"] = int(kept.sum())
     if index.pictures is not None:
-        changes["pictures"] = _pictures_without(federation, index, client, dataset_id)
+        changes["pictures"] = _images_without(federation, index, client, dataset_id)
     return store_index(data, index.model_copy(update=changes))
 
 
@@ -100,7 +100,7 @@ def _labels_without(data: ObjectStore, index: DataIndex, client: str) -> tuple[i
     return tuple(np.subtract(index.examples_per_label, counts).tolist())
 
 
-def _pictures_without(federation: Federation, index: DataIndex, client: str, dataset_id: str) -> PictureData:
+def _images_without(federation: Federation, index: DataIndex, client: str, dataset_id: str) -> PictureData:
     """Store the COCO files and manifests without the client's images."""
     data, bucket, files = federation.data, federation.outputs.data_bucket, {}
     for part in PARTS:

@@ -8,13 +8,13 @@ import tensorflow as tf
 
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
 
-MOST_AXES: Final = 6
+MAX_AXES: Final = 6
 
 
 def _sum(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Drop axes of length 1, which the gradient of a repetition has in large numbers."""
     x, axes = inputs
-    if len(x.shape) <= MOST_AXES:
+    if len(x.shape) <= MAX_AXES:
         return again(operation, inputs)
     summed = {int(axis) % len(x.shape) for axis in np.ravel(tf.get_static_value(axes))}
     kept = [axis for axis, extent in enumerate(x.shape) if extent > 1]

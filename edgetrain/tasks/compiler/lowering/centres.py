@@ -27,7 +27,7 @@ BOX_NUMBERS: Final = 4
 #: A bump's standard deviation relative to its object's extent: 0.54 / 6 (Liu et al.).
 SPREAD: Final = 0.09
 #: Minimum extent of an object as a fraction of the image, so that its logarithm is finite.
-LEAST_EXTENT: Final = 1e-4
+MIN_EXTENT: Final = 1e-4
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,7 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
     single, crowd = is_object * (1.0 - crowd), is_object * crowd
     down, right = axis_of(ymin, ymax, height), axis_of(xmin, xmax, width)
-    sizes = [tf.math.log(tf.maximum(extent, LEAST_EXTENT) * (1 / OBJECT_SIZE)) for extent in (ymax - ymin, xmax - xmin)]
+    sizes = [tf.math.log(tf.maximum(extent, MIN_EXTENT) * (1 / OBJECT_SIZE)) for extent in (ymax - ymin, xmax - xmin)]
     boxes = tf.transpose(concat([down.offsets, right.offsets, *sizes], 0))  # [objects * batch, 4]
     names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
     hot = tf.transpose(tf.nn.relu(1.0 - tf.abs(label - names)) * single)  # [objects * batch, classes]
@@ -95,7 +95,7 @@ def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -
     middle = (low + high) * (extent / 2)
     cell = tf.minimum(tf.floor(middle), extent - 1.0)
     apart = cells - cell
-    deviation = tf.maximum(high - low, max(LEAST_EXTENT, least_spread / (SPREAD * extent))) * (SPREAD * extent)
+    deviation = tf.maximum(high - low, max(MIN_EXTENT, least_spread / (SPREAD * extent))) * (SPREAD * extent)
     return Axis(
         bumps=tf.exp(apart * apart * (-0.5 / (deviation * deviation))),
         cells=tf.nn.relu(1.0 - tf.abs(apart)),

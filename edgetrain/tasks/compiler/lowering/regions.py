@@ -2,7 +2,7 @@
 
 The peak that a network finds for a large object is often not in the cell of its centre, so the cells around it need the box, too
 (Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection", AAAI 2020, section 4). A cell belongs to the object
-whose bump Y is highest there, if that is above LEAST_BUMP. Its error counts with the weight
+whose bump Y is highest there, if that is above MIN_BUMP. Its error counts with the weight
 
     BOX_WEIGHT Y / (the sum of Y over all cells)
 
@@ -17,13 +17,13 @@ import numpy as np
 import tensorflow as tf
 
 from edgetrain.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
-from edgetrain.tasks.compiler.lowering.centres import LEAST_EXTENT, Targets, axis_of, is_positive
+from edgetrain.tasks.compiler.lowering.centres import MIN_EXTENT, Targets, axis_of, is_positive
 from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
 
 BOX_WEIGHT: Final = 8.0
 #: The least standard deviation of a bump, in cells: the neighbours of a small object's centre learn its box too.
-LEAST_SPREAD: Final = 0.6
-LEAST_BUMP: Final = 0.02
+MIN_SPREAD: Final = 0.6
+MIN_BUMP: Final = 0.02
 #: Each object's bump counts this much less than that of the one before, so that of equal bumps the first is the highest.
 RANK_STEP: Final = 2.0**-20
 #: Pairs of an object and a class whose bumps are in memory at once.
@@ -45,7 +45,7 @@ class Regions:
             tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS)
         )
         is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
-        down, right = axis_of(ymin, ymax, height, LEAST_SPREAD), axis_of(xmin, xmax, width, LEAST_SPREAD)
+        down, right = axis_of(ymin, ymax, height, MIN_SPREAD), axis_of(xmin, xmax, width, MIN_SPREAD)
 
         rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
         bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
@@ -54,7 +54,7 @@ class Regions:
         # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
         heat = _highest_by_class(bumps, self.is_of_class)
 
-        extents = [tf.maximum(ymax - ymin, LEAST_EXTENT), tf.maximum(xmax - xmin, LEAST_EXTENT)]
+        extents = [tf.maximum(ymax - ymin, MIN_EXTENT), tf.maximum(xmax - xmin, MIN_EXTENT)]
         middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
         boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
         self.share = box_weight / (
@@ -106,5 +106,5 @@ def _owners(bumps: Tensor) -> Tensor:
     """Return [batch, cells, most]: 1 where a cell belongs to an object, else 0."""
     ranked = bumps * (1 - RANK_STEP * np.arange(bumps.shape[-1], dtype=np.float32))
     is_highest = 1.0 - is_positive(tf.reduce_max(ranked, 2, keepdims=True) - ranked)
-    owned = is_highest * is_positive(bumps - LEAST_BUMP)
+    owned = is_highest * is_positive(bumps - MIN_BUMP)
     return owned / tf.maximum(tf.reduce_sum(owned, 2, keepdims=True), 1.0)  # rounding may still make two bumps equal

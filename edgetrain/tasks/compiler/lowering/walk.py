@@ -41,7 +41,7 @@ SUPPORTED: Final = "Dense, Conv2D, MaxPooling2D, UpSampling2D, Add, Flatten, ReL
 RANK_OF_IMAGE: Final = 3
 #: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers; with more elements than this it is
 #: lowered like any other.
-MOST_TAPS: Final = 256
+MAX_TAPS: Final = 256
 
 
 def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> Network:
@@ -157,7 +157,7 @@ class _Walk:
             relu = self._take_relu()
         kernel, strides = kernel_of(layer, image, int(layer.filters)), extents(layer.strides)
         plain = strides == (1, 1)
-        first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MOST_TAPS
+        first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MAX_TAPS
         if not first:
             self._rows(image)
         self.image = pool.out(kernel.out) if pool else kernel.out

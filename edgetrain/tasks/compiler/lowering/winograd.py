@@ -18,11 +18,11 @@ from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, matmul
 
 Matrix = npt.NDArray[np.float32]
 TILE: Final = len(POINTS) + 1
-FEWEST_CHANNELS: Final = 8
+MIN_CHANNELS: Final = 8
 #: Positions of the result: for a smaller image the transforms are too small to be efficient.
-FEWEST_PLACES: Final = 100
+MIN_PLACES: Final = 100
 #: Channels times filters: transformed kernels up to this size fit into the cache.
-MOST_FILTERS: Final = 128 * 128
+MAX_FILTERS: Final = 128 * 128
 
 
 @dataclass(frozen=True)
@@ -38,12 +38,12 @@ class Axis:
 def is_worth_it(kernel: Kernel) -> bool:
     """Return whether tiles save enough multiplications to justify the transforms."""
     size, out, channels = kernel.height, kernel.out, kernel.source.channels
-    if size != kernel.width or (size, TILE) not in METHODS or min(channels, out.channels) < FEWEST_CHANNELS:
+    if size != kernel.width or (size, TILE) not in METHODS or min(channels, out.channels) < MIN_CHANNELS:
         return False
-    if out.height * out.width < FEWEST_PLACES:
+    if out.height * out.width < MIN_PLACES:
         return False
     tiles = _tiles(out.height, size) * _tiles(out.width, size)
-    return channels * out.channels <= MOST_FILTERS and 3 * TILE**2 * tiles <= 2 * size**2 * out.height * out.width
+    return channels * out.channels <= MAX_FILTERS and 3 * TILE**2 * tiles <= 2 * size**2 * out.height * out.width
 
 
 @dataclass

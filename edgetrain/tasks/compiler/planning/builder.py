@@ -8,7 +8,7 @@ import numpy as np
 from keras import KerasTensor, Variable, regularizers
 
 from edgetrain.contracts import PlannedOperator, PlanStep
-from edgetrain.contracts.plans import MOST_VALUES
+from edgetrain.contracts.plans import MAX_VALUES
 from edgetrain.runtime.native.shapes import KINDS, RANK_OF_IMAGE, Dimensions, Image, image_of
 
 #: A `KerasTensor`. Its first axis is None, for the batch, unless it is the same for all examples.
@@ -93,10 +93,8 @@ class Builder:
         numbers = np.ravel(np.asarray(value, np.float32))
         if (numbers == numbers[0]).all():
             numbers = numbers[:1]
-        if len(numbers) > MOST_VALUES or not np.isfinite(numbers).all():
-            raise NoPlan(
-                f"it has a constant with {prod(shape):,} numbers: expected at most {MOST_VALUES:,} finite ones"
-            )
+        if len(numbers) > MAX_VALUES or not np.isfinite(numbers).all():
+            raise NoPlan(f"it has a constant with {prod(shape):,} numbers: expected at most {MAX_VALUES:,} finite ones")
         return self._tensor(self._step("constant", [], shape=image, values=tuple(numbers.tolist())), (None, *shape))
 
     def is_given(self, tensor: Tensor) -> bool:

@@ -9,7 +9,7 @@ import numpy as np
 from keras import KerasTensor, Variable
 
 from edgetrain.contracts import PlannedOperator
-from edgetrain.contracts.plans import MOST_SOURCES
+from edgetrain.contracts.plans import MAX_SOURCES
 from edgetrain.runtime.native.shapes import RANK_OF_IMAGE, image_of
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
 from edgetrain.tasks.compiler.planning.masks import nonzero
@@ -34,7 +34,7 @@ def combined(plan: Builder, operator: PlannedOperator, operands: Sequence[Any]) 
     """Add or multiply batches, weights and constants, which are repeated as in NumPy."""
     if (
         operator == "add"
-        and len(operands) <= MOST_SOURCES
+        and len(operands) <= MAX_SOURCES
         and all(map(is_batch, operands))
         and len({x.shape for x in operands}) == 1
     ):
@@ -80,7 +80,7 @@ def concatenated(plan: Builder, parts: Sequence[Tensor], axis: int) -> Tensor:
     (own,), shape = _axes(parts[0], axis), shape_of(parts[0])
     rows = list(parts) if own == len(shape) - 1 else [plan.reshaped(x, (prod(shape[:own]), -1)) for x in parts]
     while len(rows) > 1:
-        rows[:MOST_SOURCES] = [plan.add("concatenate", rows[:MOST_SOURCES])]
+        rows[:MAX_SOURCES] = [plan.add("concatenate", rows[:MAX_SOURCES])]
     return plan.reshaped(rows[0], (*shape[:own], -1, *shape[own + 1 :]))
 
 

@@ -231,3 +231,8 @@ def test_layers_that_do_not_fit(tmp_path: Path) -> None:
     for source, target in (("a", "b"), ("b", "a")):
         with pytest.raises(InvocationError, match="do not fit"):
             overlay(tmp_path / source, tmp_path / target)
+
+
+def test_a_file_that_only_its_owner_may_read_is_refused(tmp_path):
+    with pytest.raises(InvocationError, match=r"handler\.py has the mode 640"):
+        unpack(zip_of(("handler.py", b"", stat.S_IFREG | 0o640)), tmp_path)

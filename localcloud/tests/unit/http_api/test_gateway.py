@@ -245,11 +245,11 @@ def test_the_access_log(gateway):
     ]
 
 
-def test_a_picture_arrives_whole(gateway):
+def test_an_image_arrives_whole(gateway):
     gateway.stage = make_stage(Route(key=route_key("POST /x"), integration_id="i"))
-    picture = bytes(range(256)) * 100
-    gateway.ask("/api/x", "POST", body=picture, content_type="image/jpeg")
-    assert base64.b64decode(gateway.functions.events[0]["body"]) == picture
+    image = bytes(range(256)) * 100
+    gateway.ask("/api/x", "POST", body=image, content_type="image/jpeg")
+    assert base64.b64decode(gateway.functions.events[0]["body"]) == image
 
 
 def test_what_fails_inside_is_a_500(gateway):

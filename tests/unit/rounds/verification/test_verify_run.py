@@ -437,15 +437,15 @@ def test_another_description_of_the_task(world: Federation) -> None:
 
 
 def test_the_first_difference_is_found_across_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(temporary_output, "PIECE", 4)
+    monkeypatch.setattr(temporary_output, "COMPARISON_BYTES", 4)
     one, other = temporary_output.TemporaryOutput(), temporary_output.TemporaryOutput()
     one.write(bytes(range(11)))
     other.write(bytes(range(11)))
-    assert temporary_output.first_difference(one, other) is None
+    assert temporary_output.find_first_difference(one, other) is None
     other.write(b"\x0b")
-    assert temporary_output.first_difference(one, other) == 11
+    assert temporary_output.find_first_difference(one, other) == 11
     other.restart()
     other.write(bytes([*range(6), 99, 99]))
-    assert temporary_output.first_difference(one, other) == 6
+    assert temporary_output.find_first_difference(one, other) == 6
     with pytest.raises(ValueError, match="at most 11"):
         one.read_into(8, memoryview(bytearray(4)))

@@ -12,7 +12,7 @@ from edgetrain.contracts.plans import PlannedCell
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.runtime import engines
 from edgetrain.runtime.native import build, layout, library, matrices, structures
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 
 if library.load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)

@@ -10,7 +10,7 @@ from keras import Input, Sequential, layers
 import edgetrain
 from edgetrain.errors import UsageError
 from edgetrain.rounds import train_client
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.processes import Processes, shares
 from edgetrain.support.cores import usable_cores
 from tests.helpers.fakes.cores import has_cores, shares_short_calls

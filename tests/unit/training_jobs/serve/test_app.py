@@ -15,7 +15,7 @@ from edgetrain import limits
 from edgetrain.detection.detections import Detection
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import PredictorPool
-from training_jobs.serve.reading import ATTRIBUTES
+from training_jobs.serve.reading import ATTRIBUTES_HEADER
 from training_jobs.serve.versions import Version
 
 
@@ -80,16 +80,27 @@ def test_ping(served):
 
 
 @pytest.mark.parametrize(("body", "kind"), [(picture(5), "image/jpeg"), (picture(5, kind="PNG"), "image/png")])
-def test_a_picture(served, body, kind):
+def test_an_image(served, body, kind):
     answer = served.invoke(body, kind)
     assert (answer.status_code, answer.mimetype, answer.json) == (200, "application/json", prediction(5))
-    assert answer.headers[ATTRIBUTES] == "task=objects;version=7"
+    assert answer.headers[ATTRIBUTES_HEADER] == "task=objects;version=7"
     assert served.detectors[0].asked == [(None, None)]
 
 
 def test_wishes_reach_the_detector(served):
-    served.invoke(picture(5), **{ATTRIBUTES: "min_score=0.25;max_detections=3"})
+    served.invoke(picture(5), **{ATTRIBUTES_HEADER: "min_score=0.25;max_detections=3"})
     assert served.detectors[0].asked == [(0.25, 3)]
+
+
+def test_the_attributes_may_end_the_content_type_and_a_callers_own_do_not_count(served):
+    ours = "min_score=0.25;max_detections=3"
+    with_header = served.invoke(picture(5), **{ATTRIBUTES_HEADER: ours})
+    answer = served.invoke(picture(5), f'image/jpeg; attributes="test=1"; attributes="{ours}"')
+    assert (answer.json, answer.content_type) == (
+        with_header.json,
+        'application/json; attributes="task=objects;version=7"',
+    )
+    assert served.invoke(picture(5), 'image/jpeg; attributes="min_score=2"').status_code == 400
 
 
 def test_a_batch_is_answered_in_its_order():
@@ -106,8 +117,8 @@ def test_a_batch_is_answered_in_its_order():
         (b"", "image/jpeg", 400, "picture_empty"),
         (b"hello", "image/jpeg", 400, "picture_type"),
         (picture(64, 64)[:-200], "image/jpeg", 400, "picture_damaged"),
-        (picture(limits.PICTURE_SIDE + 1), "image/jpeg", 413, "picture_dimensions"),
-        (b"x" * (limits.PICTURE_BYTES + 1), "image/jpeg", 413, "too_large"),
+        (picture(limits.IMAGE_SIDE + 1), "image/jpeg", 413, "picture_dimensions"),
+        (b"x" * (limits.IMAGE_BYTES + 1), "image/jpeg", 413, "too_large"),
         (picture(5), "image/webp", 415, "unsupported_media_type"),
     ],
 )
@@ -118,7 +129,7 @@ def test_what_cannot_be_decoded_is_a_sentence(served, body, kind, status, code):
     assert set(answer.json) == {"error"}
 
 
-def test_one_bad_picture_refuses_its_batch(served):
+def test_one_bad_image_refuses_its_batch(served):
     instances = [{"data": base64.b64encode(body).decode()} for body in (picture(5), b"hello")]
     answer = served.invoke(json.dumps({"instances": instances}).encode(), "application/json")
     assert (answer.status_code, answer.json["error"]["code"]) == (400, "picture_type")

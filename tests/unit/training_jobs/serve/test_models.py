@@ -19,7 +19,7 @@ from tests.helpers.served_versions import point, publish
 from training_jobs.serve import models
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import load_pool
-from training_jobs.serve.reading import ATTRIBUTES
+from training_jobs.serve.reading import ATTRIBUTES_HEADER
 from training_jobs.serve.versions import Registry
 
 
@@ -61,13 +61,13 @@ class Container:
         self.now += limits.POINTER_SECONDS
 
     def post(self, attributes, body=b'{"instances": [[1]]}', kind="application/json"):
-        headers = {ATTRIBUTES: attributes}
+        headers = {ATTRIBUTES_HEADER: attributes}
         return Client(self.application).post("/invocations", data=body, content_type=kind, headers=headers)
 
     def version(self, task="pumps"):
         reply = self.post(f"task={task}")
         number = int(reply.json["predictions"][0]["values"]["y"])
-        assert reply.headers[ATTRIBUTES] == f"task={task};version={number}"
+        assert reply.headers[ATTRIBUTES_HEADER] == f"task={task};version={number}"
         return number
 
 
@@ -148,12 +148,12 @@ def test_the_old_version_answers_during_a_slow_load_which_hides_no_later_promoti
     container.version()
     container.gate.clear()
     container.promote(2)
-    monkeypatch.setattr(models, "PATIENCE_SECONDS", 0.01)
+    monkeypatch.setattr(models, "NEW_VERSION_WAIT_SECONDS", 0.01)
     assert container.version() == 1
     while len(container.loads) < 2:
         assert container.version() == 1
     container.promote(3)
-    monkeypatch.setattr(models, "PATIENCE_SECONDS", 30)
+    monkeypatch.setattr(models, "NEW_VERSION_WAIT_SECONDS", 30)
     threading.Timer(0.05, container.gate.set).start()
     assert container.version() == 3
 
@@ -180,7 +180,7 @@ def test_of_fifty_tasks_the_most_recently_used_stay_loaded(container):
     for number in range(50):
         container.promote(number + 1, f"task{number}")
         assert (container.version(), container.version(f"task{number}")) == (1, number + 1)
-    assert [*container.models.loaded()] == ["task48", "pumps", "task49"]
+    assert [*container.models.estimate_memory()] == ["task48", "pumps", "task49"]
     assert container.loads.count(("pumps", 1)) == 1
     gc.collect()
     assert len(container.pools) == 3
@@ -189,7 +189,7 @@ def test_of_fifty_tasks_the_most_recently_used_stay_loaded(container):
 
 def test_unknown_tasks_leave_nothing_behind(container):
     assert {refusal(container.post(f"task=unknown{number}")) for number in range(20)} == {(404, "no_model")}
-    assert container.models.loaded() == {}
+    assert container.models.estimate_memory() == {}
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from training_jobs.serve.pool import interpreters_for
+from training_jobs.serve.pool import plan_interpreters
 
 SMALL, DETR, HUGE = 10_000_000, 61_000_000, 500_000_000
 
@@ -20,4 +20,4 @@ SMALL, DETR, HUGE = 10_000_000, 61_000_000, 500_000_000
     ],
 )
 def test_a_large_model_gets_threads_instead_of_more_interpreters(processors, model_bytes, expected):
-    assert interpreters_for(processors, model_bytes) == expected
+    assert plan_interpreters(processors, model_bytes) == expected

@@ -9,7 +9,7 @@ from werkzeug.test import EnvironBuilder
 from werkzeug.wrappers import Request
 
 from edgetrain import limits
-from training_jobs.serve.reading import Refused, Wishes, read_pictures, read_wishes
+from training_jobs.serve.reading import Refused, RequestOptions, parse_options, read_images
 
 
 def asked(body: bytes, content_type: str, **more) -> Request:
@@ -17,8 +17,8 @@ def asked(body: bytes, content_type: str, **more) -> Request:
 
 
 @pytest.mark.parametrize("kind", ["image/jpeg", "image/png", "application/x-image", "IMAGE/JPEG; q=1"])
-def test_a_picture_is_the_body(kind):
-    assert read_pictures(asked(b"bytes", kind)) == ([b"bytes"], False)
+def test_an_image_is_the_body(kind):
+    assert read_images(asked(b"bytes", kind)) == ([b"bytes"], False)
 
 
 def test_a_batch_keeps_its_order():
@@ -28,7 +28,7 @@ def test_a_batch_keeps_its_order():
         {"data": base64.b64encode(bodies[1]).decode().rstrip("=")},
     ]
     body = json.dumps({"instances": instances}).encode()
-    assert read_pictures(asked(body, "application/json; charset=utf-8")) == (bodies, True)
+    assert read_images(asked(body, "application/json; charset=utf-8")) == (bodies, True)
 
 
 GOOD = {"data": base64.b64encode(b"x").decode()}
@@ -41,7 +41,7 @@ GOOD = {"data": base64.b64encode(b"x").decode()}
         (b"x", "text/plain", 415, "unsupported_media_type"),
         (b"x", "image/gif", 415, "unsupported_media_type"),
         (b"x", "application/x-npy", 415, "unsupported_media_type"),
-        (b"x" * (limits.PICTURE_BYTES + 1), "image/jpeg", 413, "too_large"),
+        (b"x" * (limits.IMAGE_BYTES + 1), "image/jpeg", 413, "too_large"),
         (b"{", "application/json", 400, "invalid_json"),
         (b"\xff", "application/json", 400, "invalid_json"),
         (b"[" * 100_000, "application/json", 400, "invalid_json"),
@@ -71,7 +71,7 @@ GOOD = {"data": base64.b64encode(b"x").decode()}
 )
 def test_what_cannot_be_read_is_refused(body, kind, status, code):
     with pytest.raises(Refused) as refused:
-        read_pictures(asked(body, kind))
+        read_images(asked(body, kind))
     assert (refused.value.status, refused.value.code) == (status, code)
 
 
@@ -81,9 +81,9 @@ def test_a_body_that_is_too_large_is_not_read():
             raise AssertionError
 
     environ = EnvironBuilder(method="POST", content_type="image/jpeg").get_environ()
-    environ |= {"wsgi.input": Untouched(), "CONTENT_LENGTH": str(limits.PICTURE_BYTES + 1)}
+    environ |= {"wsgi.input": Untouched(), "CONTENT_LENGTH": str(limits.IMAGE_BYTES + 1)}
     with pytest.raises(Refused) as refused:
-        read_pictures(Request(environ))
+        read_images(Request(environ))
     assert refused.value.status == 413
 
 
@@ -91,24 +91,24 @@ def test_a_body_that_breaks_off_is_refused():
     environ = EnvironBuilder(method="POST", content_type="image/jpeg").get_environ()
     environ |= {"wsgi.input": io.BytesIO(b"ab"), "CONTENT_LENGTH": "3"}
     with pytest.raises(Refused) as refused:
-        read_pictures(Request(environ))
+        read_images(Request(environ))
     assert refused.value.status == 400
 
 
 @pytest.mark.parametrize(
     ("attributes", "wishes"),
     [
-        ("", Wishes()),
-        ("min_score=0.3;max_detections=50", Wishes(0.3, 50)),
-        (" max_detections=1 ; ", Wishes(None, 1)),
-        ("task=a-1;format=detections;test=12", Wishes(task="a-1", as_detections=True, test=12)),
-        ("min_score=0", Wishes(0.0)),
-        ("min_score=.5", Wishes(0.5)),
-        (f"max_detections={limits.MAX_DETECTIONS}", Wishes(None, limits.MAX_DETECTIONS)),
+        ("", RequestOptions()),
+        ("min_score=0.3;max_detections=50", RequestOptions(0.3, 50)),
+        (" max_detections=1 ; ", RequestOptions(None, 1)),
+        ("task=a-1;format=detections;test=12", RequestOptions(task="a-1", as_detections=True, test=12)),
+        ("min_score=0", RequestOptions(0.0)),
+        ("min_score=.5", RequestOptions(0.5)),
+        (f"max_detections={limits.MAX_DETECTIONS}", RequestOptions(None, limits.MAX_DETECTIONS)),
     ],
 )
 def test_wishes(attributes, wishes):
-    assert read_wishes(attributes) == wishes
+    assert parse_options(attributes) == wishes
 
 
 @pytest.mark.parametrize(
@@ -123,5 +123,5 @@ def test_wishes(attributes, wishes):
 )
 def test_wishes_that_cannot_be(attributes):
     with pytest.raises(Refused) as refused:
-        read_wishes(attributes)
+        parse_options(attributes)
     assert (refused.value.status, refused.value.code) == (400, "invalid_attribute")

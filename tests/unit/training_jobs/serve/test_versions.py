@@ -12,7 +12,7 @@ from training_jobs.serve.versions import Registry, Version
 def find_model(task, store, first):
     """Return the live version's number and files."""
     registry = Registry(store, task, first)
-    if (version := registry.served(task)) is None:
+    if (version := registry.find_live_version(task)) is None:
         return None
     with registry.files(version) as (folder, _):
         files = {file.name: file.read_bytes() for file in folder.glob("*")}
@@ -33,12 +33,12 @@ def test_nothing_was_promoted(store, tmp_path):
     first.mkdir()
     (first / "model.tflite").touch()
     assert find_model("objects", store, first) == (1, {keys.MODEL_FILE: b""})
-    assert Registry(store, None, first).served("objects") is None, "the shared endpoint has no first model"
-    assert Registry(store, "detection", first).served("objects") is None
+    assert Registry(store, None, first).find_live_version("objects") is None, "the shared endpoint has no first model"
+    assert Registry(store, "detection", first).find_live_version("objects") is None
 
 
 def test_without_a_registry_it_is_the_first(tmp_path):
-    assert Registry(None, "objects", tmp_path).served("objects") == Version("objects", 1)
+    assert Registry(None, "objects", tmp_path).find_live_version("objects") == Version("objects", 1)
 
 
 def test_the_promoted_version_is_fetched(store, tmp_path):

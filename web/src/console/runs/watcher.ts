@@ -7,7 +7,7 @@ import type { Details, Live, Round, Run, Runs } from "./runs";
 /** Seconds between two requests. */
 const SECONDS = 3;
 /** Number of requests within which a resumed run has to be running again, and the report of an ended one has to be stored. */
-const MOST_REQUESTS = 10;
+const MAX_REQUESTS = 10;
 
 /** A run with all its rounds. */
 export interface WatchedRun {
@@ -35,7 +35,7 @@ export async function watchRun(
   signal: AbortSignal,
   pause?: Pause,
 ): Promise<void> {
-  let remaining = resumed ? MOST_REQUESTS : 0;
+  let remaining = resumed ? MAX_REQUESTS : 0;
   let rounds: readonly Round[] = [];
   let after = 0;
   const request = async (): Promise<number | null> => {
@@ -84,7 +84,7 @@ export async function watchDetails(
     const isGrowing = covered < done && covered > last.covered; // the cost of a long run is added up over several requests
     const lacksReport = readsReports && details.report === null && (status === "SUCCEEDED" || status === "FAILED");
     withoutReport = lacksReport ? withoutReport + 1 : 0;
-    const asksAgain = isGrowing || (lacksReport && withoutReport < MOST_REQUESTS);
+    const asksAgain = isGrowing || (lacksReport && withoutReport < MAX_REQUESTS);
     last = { state: asksAgain ? "" : state, at: Date.now(), covered };
     updated(details);
     return SECONDS;

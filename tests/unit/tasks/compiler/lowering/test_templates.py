@@ -10,7 +10,7 @@ import tensorflow as tf
 from edgetrain import keys
 from edgetrain.detection.centres import NO_CENTRE, detector_of, read_answer
 from edgetrain.errors import ProgramInvalid
-from edgetrain.federated.templates import frozen_with
+from edgetrain.federated.templates import fill_template
 from edgetrain.runtime import signatures
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.compiler import exporting, templates, variables
@@ -124,7 +124,7 @@ def test_weights_that_the_converter_multiplies_are_seen(network, monkeypatch):
 def test_a_template_that_answers_otherwise_is_refused(monkeypatch):
     made = exported("digits-mlp")
     lost = made.spec.weights[0].name
-    lossy = lambda template, spec, weights: frozen_with(template, spec, {**weights, lost: 0 * weights[lost]})  # noqa: E731
-    monkeypatch.setattr(templates, "frozen_with", lossy)
+    lossy = lambda template, spec, weights: fill_template(template, spec, {**weights, lost: 0 * weights[lost]})  # noqa: E731
+    monkeypatch.setattr(templates, "fill_template", lossy)
     with pytest.raises(ProgramInvalid, match="the frozen model: logits differs from Keras's result by"):
         templates.template_of(made.model, made.spec)

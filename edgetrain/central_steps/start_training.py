@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from edgetrain import __version__, keys, limits
-from edgetrain.central.gathering import AcceptedFeedback, count_training, with_feedback
-from edgetrain.central.instances import has_gpus
+from edgetrain.central_steps.gathering import AcceptedFeedback, count_training, with_feedback
+from edgetrain.central_steps.instances import has_gpus
 from edgetrain.checks.data_and_program import import_command, other_model
 from edgetrain.checks.inputs import parse_as
 from edgetrain.checks.resuming import check_same

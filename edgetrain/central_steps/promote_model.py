@@ -3,7 +3,7 @@
 import time
 
 from edgetrain import keys
-from edgetrain.central.ending import end_training
+from edgetrain.central_steps.ending import end_training
 from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
 from edgetrain.contracts.quality import Verdict
 from edgetrain.errors import PromotionFailed

@@ -1,7 +1,7 @@
 """WriteTrainingReport: write an HTML report of a training next to its records, however it ended."""
 
 from edgetrain import keys
-from edgetrain.central.ending import training_id_of
+from edgetrain.central_steps.ending import training_id_of
 from edgetrain.contracts import TrainingOutcome, TrainingRecord, WriteTrainingReportRequest, WrittenReport
 from edgetrain.reporting.page import HTML
 from edgetrain.reporting.trainings.facts import read_training_facts

@@ -2,7 +2,7 @@
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, VersionPromotion
-from edgetrain.prediction.versions import with_onnx
+from edgetrain.prediction.versions import add_attached_onnx
 from edgetrain.stores.base import ObjectStore, read_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from edgetrain.stores.central.promotions import Promotions
@@ -17,6 +17,6 @@ def serve_version(
         PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays live.
     """
     manifest = read_record(models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
-    promotions.test(endpoints, with_onnx(manifest, models.get))
+    promotions.test(endpoints, add_attached_onnx(manifest, models.get))
     promotions.point(manifest, models, request.before)
     return request.model_copy(update={"is_live": True})

@@ -9,7 +9,7 @@ import tensorflow as tf
 
 from edgetrain.contracts import Kind
 from edgetrain.errors import TaskInvalid
-from edgetrain.tasks.compiled.outputs import Outputs, Term, WeightedSum
+from edgetrain.tasks.compile_settings.outputs import Outputs, Term, WeightedSum
 from edgetrain.tasks.keras_internals import compiled_with, wrapped_arguments
 from edgetrain.tasks.kinds import LOSSES, OF_LOGITS, loss_named
 

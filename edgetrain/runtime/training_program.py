@@ -29,9 +29,8 @@ from edgetrain.runtime.saved_features import SavedFeatures
 from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches, count_for_dp_sgd
 from edgetrain.runtime.viewed import Viewed
 from edgetrain.runtime.weighting import Weighting, weighting_of
+from edgetrain.support.array_types import Array, Float32
 
-Float32 = npt.NDArray[np.float32]
-Array = npt.NDArray[Any]
 #: Batches, each with its learning rate.
 Planned = Iterable[tuple[Rows, float]]
 #: Batches whose features are in memory at once during inference.

@@ -1,11 +1,7 @@
 """ScoreModel: measure the new model and the live version on the same test set, and decide whether the new one may replace it."""
 
-from typing import Any
-
-import numpy.typing as npt
-
 from edgetrain import keys
-from edgetrain.central.trained import live_version, read_training, unpacked
+from edgetrain.central_steps.trained import live_version, read_training, unpacked
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,
@@ -17,7 +13,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.quality import Quality
 from edgetrain.detection.baselines import constant_metrics, worse_than_constant
-from edgetrain.detection.findings import findings_in, worst_pictures
+from edgetrain.detection.findings import findings_in, worst_images
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.judging.comparison import decide_promotion
@@ -25,8 +21,7 @@ from edgetrain.rounds.shared import RoundStores
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import read_record, read_verified, write_record
 from edgetrain.stores.live_comparison import measure_live
-
-Array = npt.NDArray[Any]
+from edgetrain.support.array_types import Array
 
 
 def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingRequest:
@@ -75,8 +70,8 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         is_good_enough=is_good_enough,
         why=why,
         history=trained.listed.history,
-        pictures=worst_pictures(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
-        pictures_of="test" if shown is measured else "validation",
+        pictures=worst_images(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
+        images_of="test" if shown is measured else "validation",
         quality=_quality(trained.listed, spec, measured, y) if is_detector else measured.assessment,
     )
 

@@ -10,10 +10,10 @@ from edgetrain.checks.sentences import sentence_of
 from edgetrain.contracts import ClientSettings, Kind
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import COMPILE, Task
-from edgetrain.tasks.compiled.losses import CompiledLoss, compiled_loss
-from edgetrain.tasks.compiled.metrics import compiled_metrics
-from edgetrain.tasks.compiled.optimizers import NAMES, client_settings
-from edgetrain.tasks.compiled.outputs import Outputs
+from edgetrain.tasks.compile_settings.losses import CompiledLoss, compiled_loss
+from edgetrain.tasks.compile_settings.metrics import compiled_metrics
+from edgetrain.tasks.compile_settings.optimizers import NAMES, client_settings
+from edgetrain.tasks.compile_settings.outputs import Outputs
 from edgetrain.tasks.keras_internals import declared_outputs
 from edgetrain.tasks.kinds import LOSSES, is_stated
 from edgetrain.tasks.model_shapes import functional

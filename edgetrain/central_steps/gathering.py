@@ -57,10 +57,10 @@ def with_feedback(
     ids = sorted(entry.id for entry in new)
     dataset_id = hashlib.sha256(json.dumps([index.dataset_id, ids]).encode()).hexdigest()[:ID_DIGITS]
     train, manifest = write_part(data, bucket, index.task, dataset_id, "train", document)
-    pictures = index.pictures.model_copy(update={"train": train, "train_manifest": manifest})
+    images = index.pictures.model_copy(update={"train": train, "train_manifest": manifest})
     added = {"pictures": len(new), "added_to": index.dataset_id, "training_id": training_id}
     changed = index.model_copy(
-        update={"dataset_id": dataset_id, "pictures": pictures, "source": {**index.source, "feedback": added}}
+        update={"dataset_id": dataset_id, "pictures": images, "source": {**index.source, "feedback": added}}
     )
     key = keys.dataset_index(index.task, dataset_id)
     extended = write_index(data, changed)
@@ -78,8 +78,8 @@ def count_training(data: ObjectStore, index: DataIndex) -> int:
 
 def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
     """Store the image with the data set's images unless it is there, and return its name, which is a content hash."""
-    name = keys.picture_name(feedback.sha256, feedback.picture_key.rsplit(".", 1)[-1])
-    key = keys.pictures_prefix(task) + name
+    name = keys.image_name(feedback.sha256, feedback.picture_key.rsplit(".", 1)[-1])
+    key = keys.images_prefix(task) + name
     if data.find(key) is None:
         data.put_once(key, body, content_type="image/png" if name.endswith("png") else "image/jpeg")
     return name

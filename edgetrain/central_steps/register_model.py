@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.central.trained import read_training, unpacked
+from edgetrain.central_steps.trained import read_training, unpacked
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,
@@ -20,7 +20,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.quality import lineage_of
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.prediction.raw_inputs import mark_of_arrays, with_columns
+from edgetrain.prediction.raw_inputs import add_column_names, make_from_arrays_entry
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import parse_record, read_record, write_record
 
@@ -77,7 +77,7 @@ def _for_raw_input(stores: RoundStores, training: TrainingRecord, body: bytes) -
     """Return the job's `task.json` with what only the import knows about the data."""
     spec = parse_record(body, keys.SPEC_FILE, TaskSpec)
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
-    known = with_columns(spec, index) | mark_of_arrays(spec, index)
+    known = add_column_names(spec, index) | make_from_arrays_entry(spec, index)
     if known == spec.preprocessing:
         return body
     return (spec.model_copy(update={"preprocessing": known}).model_dump_json(indent=2) + "\n").encode()
