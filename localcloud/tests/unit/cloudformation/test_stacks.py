@@ -501,3 +501,10 @@ def test_all_types_that_are_not_supported_are_named_before_anything_is_made(clou
     assert [reason for _, reason in cloud.failures(name)] == [sentence]
     events = cloud.cloudformation.describe_stack_events(StackName=name)["StackEvents"]
     assert "Bucket" not in {event["LogicalResourceId"] for event in events}
+
+
+def test_a_template_with_as_many_look_ups_as_aws_has_throttled_is_refused(cloud, name):
+    look_up = {"Fn::GetStackOutput": {"StackName": "Other", "OutputName": "Name"}}
+    group = {"Type": "AWS::Logs::LogGroup", "Properties": {"LogGroupName": {"Fn::Join": ["", [look_up] * 75]}}}
+    with pytest.raises(ClientError, match="Throttling"):
+        cloud.create(name, {"Logs": group})

@@ -122,7 +122,9 @@ def test_more_bytes_than_lambda_takes(tmp_path: Path, monkeypatch: pytest.Monkey
 def test_a_damaged_file(tmp_path: Path, damage: Callable[[bytes], bytes]) -> None:
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w") as archive:
-        archive.writestr("a", "xxxx")
+        entry = zipfile.ZipInfo("a")
+        entry.external_attr = FILE << 16
+        archive.writestr(entry, "xxxx")
 
     with pytest.raises(InvocationError, match="cannot be unpacked"):
         unpack(damage(buffer.getvalue()), tmp_path)

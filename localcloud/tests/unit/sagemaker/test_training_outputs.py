@@ -45,3 +45,15 @@ def test_what_came_from_s3_is_copied_back_once_it_has_changed(tmp_path, objects,
     objects.refused.clear()
     checkpoints.finish()
     assert objects.content[IN_S3] == b"12"
+
+
+def test_a_deleted_checkpoint_is_deleted_in_s3_if_the_role_may(tmp_path, objects, checkpoints):
+    objects.content = {IN_S3: b"1"}
+    checkpoints.fetch()
+    (tmp_path / "steps" / "step").unlink()
+    objects.refused.add(IN_S3)
+    with pytest.raises(OutputFailed, match="Unable to delete the checkpoint s3://data/c/step"):
+        checkpoints.finish()
+    objects.refused.clear()
+    checkpoints.finish()
+    assert objects.content == {}
