@@ -127,6 +127,7 @@ def _check_template(stack: SynthesisedStack) -> Iterator[str]:
 
 
 def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message for each AWS limit that a Lambda function breaks: memory, timeout, description, environment, layers and size."""
     yield from _check_range(
         "MemorySize", properties.get("MemorySize"), limits.LAMBDA_LEAST_MEMORY_MB, limits.LAMBDA_MEMORY_MB
     )
@@ -154,6 +155,7 @@ def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator
 
 
 def _check_layer(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message if a Lambda layer, unpacked, exceeds AWS's limit."""
     size = _measure_unpacked_bytes(stack, properties.get("Content", {}))
     yield from _check_maximum("the layer, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
 
@@ -169,6 +171,7 @@ def _measure_unpacked_bytes(stack: SynthesisedStack, content: Properties) -> int
 
 
 def _check_role(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message for each IAM limit that a role exceeds: the sizes of its policies, and the number of managed ones."""
     size = sum(estimate_json_length(policy["PolicyDocument"]) for policy in properties.get("Policies", []))
     yield from _check_maximum("the inline policies together", size, limits.ROLE_POLICIES_CHARACTERS, " characters")
     trusted = estimate_json_length(properties.get("AssumeRolePolicyDocument", {}))
@@ -179,6 +182,7 @@ def _check_role(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
 
 
 def _check_state_machine(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message for each Step Functions limit that a definition exceeds: its size, and states' names, payloads and concurrency."""
     text = str(replace_references(properties.get("DefinitionString", "{}")))
     yield from _check_maximum("the definition", len(text.encode()), limits.STATE_MACHINE_DEFINITION_BYTES, " bytes")
     for name, state in _walk_states(json.loads(text)):
@@ -203,6 +207,7 @@ def _walk_states(machine: Properties) -> Iterator[tuple[str, Properties]]:
 
 
 def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message for each CloudWatch limit that an alarm exceeds: its description, its metrics, and how far it looks back."""
     about = str(replace_references(properties.get("AlarmDescription", "")))
     yield from _check_maximum("the length of the description", len(about), limits.ALARM_DESCRIPTION_CHARACTERS)
     metrics = [entry for entry in properties.get("Metrics", []) if "MetricStat" in entry]
@@ -213,6 +218,7 @@ def _check_alarm(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
 
 
 def _check_dashboard(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message if a dashboard has more widgets, or a widget more metrics, than CloudWatch allows."""
     body = json.loads(str(replace_references(properties.get("DashboardBody", "{}"))))
     widgets = body.get("widgets", [])
     yield from _check_maximum("the number of widgets", len(widgets), limits.DASHBOARD_WIDGETS)
@@ -221,12 +227,14 @@ def _check_dashboard(_: SynthesisedStack, properties: Properties) -> Iterator[st
 
 
 def _check_integration(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message if the timeout of an HTTP API's integration is outside the range that AWS allows."""
     yield from _check_range(
         "TimeoutInMillis", properties.get("TimeoutInMillis"), 50, limits.HTTP_API_TIMEOUT_SECONDS * 1000
     )
 
 
 def _check_authorizer(_: SynthesisedStack, properties: Properties) -> Iterator[str]:
+    """Yield a message if a JWT authorizer has more audiences than AWS allows."""
     audience = properties.get("JwtConfiguration", {}).get("Audience", [])
     yield from _check_maximum("the number of audiences", len(audience), limits.HTTP_API_AUDIENCES)
 

@@ -155,6 +155,7 @@ class EdgeStack(Stack):
         )
 
     def _add_outputs(self, values: Mapping[str, str]) -> None:
+        """Add a CloudFormation output for each value, with exactly its name as the logical id."""
         for name, value in values.items():
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(name)
 
@@ -173,7 +174,7 @@ def _build_route(route: ApiRoute, function: lambda_.Function) -> Route:
 
 
 def _parse_origins(text: str) -> tuple[str, ...]:
-    """Split the setting `cors_origins` at commas, without duplicates. Raise `UsageError` for an entry that is not an origin."""
+    """Split the setting `cors_origins` at commas, without duplicates. Raise `UsageError` for an entry that is not a web origin."""
     found = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     wrong = [origin for origin in found if not ORIGIN.fullmatch(origin)]
     if wrong:

@@ -100,6 +100,7 @@ class InferenceStack(Stack):
         self.endpoints, self.shared = endpoints, Endpoint(shared.name, shared.arn, None)
 
     def _add_output(self, name: str, value: str) -> None:
+        """Add a CloudFormation output with exactly `name` as its logical id."""
         CfnOutput(self, f"{name}Name", value=value).override_logical_id(name)
 
 

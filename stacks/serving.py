@@ -75,6 +75,7 @@ def read_serving_settings(app: App) -> Serving:
 
 
 def _parse_tasks(text: str) -> tuple[str, ...]:
+    """Split the setting `serve` at commas into task names, without duplicates. Raise `UsageError` if there is none or one is invalid."""
     named = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     if not named or not all(re.fullmatch(keys.ID_PATTERN, task) for task in named):
         raise UsageError(f"serve is {text!r}: expected the names of one or more tasks, comma separated")
@@ -82,6 +83,7 @@ def _parse_tasks(text: str) -> tuple[str, ...]:
 
 
 def _parse_memory(value: Any) -> int:
+    """Return the setting `serverless_memory` in megabytes, or raise `UsageError` if SageMaker does not offer that size."""
     if str(value) not in map(str, limits.SERVERLESS_MEMORY_MB):
         raise UsageError(
             f"serverless_memory is {value!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))} (MB)"
@@ -90,6 +92,7 @@ def _parse_memory(value: Any) -> int:
 
 
 def _parse_concurrency(name: str, value: Any) -> int:
+    """Return the setting `name` as a number from 1 to a serverless endpoint's largest concurrency, or raise `UsageError`."""
     if not re.fullmatch(r"\d{1,6}", str(value)) or not 1 <= int(value) <= limits.SERVERLESS_CONCURRENCY:
         raise UsageError(f"{name} is {value!r}: expected a whole number from 1 to {limits.SERVERLESS_CONCURRENCY}")
     return int(value)

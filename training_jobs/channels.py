@@ -93,7 +93,7 @@ def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
 
 
 def read_base_weights(folders: JobFolders) -> dict[str, Array]:
-    """Return the weights in channel `base` by name; none if there is no such channel.
+    """Return the weights that the training starts from, by name, from the channel `base`; none if there is no such channel.
 
     Raises:
         TrainingJobInvalid: it contains something else.
@@ -145,6 +145,7 @@ def _read_images(task: Task, folder: Path, annotated: list[Path]) -> Channel:
 
 
 def _read_examples_file(path: Path, task: Task) -> Channel:
+    """Read `x`, `y` and any sample weights from a safetensors file. Raise `TrainingJobInvalid` if they do not fit the task."""
     try:
         tensors: dict[str, Array] = safetensors.numpy.load_file(path)
     except (OSError, safetensors.SafetensorError) as error:

@@ -77,6 +77,7 @@ class Checkpoints:
         return weights.decode(self._file(epoch).read_bytes())
 
     def _file(self, epoch: int) -> Path:
+        """Return the path of an epoch's checkpoint."""
         return self._folder / f"epoch-{epoch:05d}{ENDING}"
 
 

@@ -179,6 +179,7 @@ def fit(
 
 
 def _check_tunable(task: Task, name: str) -> None:
+    """Raise `TrainingJobInvalid` if the task's model `name` has no frozen layers that `tune_backbone` could train."""
     with quiet():
         from edgetrain.tasks.tuning import unfreeze
 

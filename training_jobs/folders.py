@@ -46,10 +46,12 @@ class JobFolders:
 
     @property
     def channels(self) -> Path:
+        """Return the path of the file that lists the input channels and their modes."""
         return self.base / "input" / "config" / "inputdataconfig.json"
 
     @property
     def model(self) -> Path:
+        """Return the folder that becomes `model.tar.gz`."""
         return self.base / "model"
 
     @property
@@ -58,6 +60,7 @@ class JobFolders:
 
     @property
     def failure(self) -> Path:
+        """Return the path of the file in which a failed job gives its reason."""
         return self.base / "output" / "failure"
 
     def channel(self, name: str) -> Path:

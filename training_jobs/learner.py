@@ -239,6 +239,7 @@ class Learner:
         return copy
 
     def _list_variables(self) -> list[Any]:
+        """Return the variables of the part of the model that is trained, followed by those of its optimizer."""
         return [*self._head.variables, *self._head.optimizer.variables]
 
 
@@ -256,6 +257,7 @@ def _disable_fusion() -> Iterator[None]:
 
 
 def _compute_masked_mean(values: Array, counted: Array | None) -> float:
+    """Return the mean of the values that `counted` selects, or of all if it is None."""
     return float((values if counted is None else values[counted]).mean())
 
 

@@ -111,6 +111,13 @@ def _write_job_input(
 
 
 def _run_job_process(folders: JobFolders, progress: Callable[[str], None]) -> None:
+    """Run the training job on `folders` in a child process until it ends, and pass each line that it prints to `progress`.
+
+    The process is killed if an exception interrupts the wait.
+
+    Raises:
+        TrainingJobFailed: its exit code is not 0. The message has the job's reason.
+    """
     project = str(Path(__file__).parents[1])
     paths = [project, *filter(None, [os.environ.get("PYTHONPATH")])]
     environment = {**os.environ, BASE_VARIABLE: str(folders.base), "PYTHONPATH": os.pathsep.join(paths)}

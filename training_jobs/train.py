@@ -54,6 +54,7 @@ def run(folders: JobFolders) -> TrainedModel:
 
 
 def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedModel:
+    """Read the job's channels, train the chosen model, save its files, and return its record."""
     name = chosen_model(task, wanted.model)
     task, channels = _read_data(folders, task.with_model(name))
     train, test, own = channels[TRAIN], channels[TEST], channels.get(VALIDATION)

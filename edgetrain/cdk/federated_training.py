@@ -169,6 +169,7 @@ class FederatedTraining(Construct):
         )
 
     def _create_network(self, vpc: "ec2.IVpc", subnets: "ec2.SubnetSelection | None") -> Network:
+        """Create a security group for the Lambda functions, and return it with their VPC and subnets."""
         from aws_cdk import aws_ec2 as ec2
 
         return Network(vpc, subnets, ec2.SecurityGroup(self, "Functions", vpc=vpc, description="Edgetrain: functions"))
@@ -188,12 +189,14 @@ def _check_scope_and_vpc(scope: Construct, vpc: object, subnets: object) -> None
 
 
 def _check_memory(name: str, size: object) -> None:
+    """Raise `UsageError` unless the setting `name` is a number of megabytes that a Lambda function with a model may have."""
     least, most = limits.MIN_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB
     if not isinstance(size, int) or not least <= size <= most:
         raise UsageError(f"{name} is {size!r}: expected {least} to {most} megabytes, such as {name}=3008")
 
 
 def _check_serving(memory: object, concurrency: object, image_uri: object) -> None:
+    """Raise `UsageError` if a serverless endpoint's memory, concurrency or ECR image URI is invalid."""
     if type(memory) is not int or memory not in limits.SERVERLESS_MEMORY_MB:
         raise UsageError(
             f"memory_size is {memory!r}: expected one of {', '.join(map(str, limits.SERVERLESS_MEMORY_MB))}"
@@ -207,6 +210,7 @@ def _check_serving(memory: object, concurrency: object, image_uri: object) -> No
 
 
 def _check_keep_updates_days(days: object) -> None:
+    """Raise `UsageError` unless `days` is None or a whole number from 1 to the limit."""
     if days is not None and not (type(days) is int and 1 <= days <= limits.MAX_KEEP_UPDATES_DAYS):
         raise UsageError(
             f"keep_updates_days is {days!r}: expected a whole number from 1 to {limits.MAX_KEEP_UPDATES_DAYS}"

@@ -63,6 +63,7 @@ class Layers(Construct):
         return [*map(self._get_or_create_extra, extras)]
 
     def _get_or_create_extra(self, extra: Extra) -> lambda_.LayerVersion:
+        """Return the Lambda layer of an optional dependency, which is created on first use."""
         if extra not in self._extras:
             self._extras[extra] = self._create_layer(
                 extra.title(), getattr(self._archives, extra), EXTRA_DESCRIPTIONS[extra]

@@ -136,6 +136,7 @@ class LeastPrivilegeFunction(Construct):
     def _create_role(
         self, log_group: logs.LogGroup, grants: Sequence[iam.PolicyStatement], network: Network | None
     ) -> iam.Role:
+        """Create the function's role: its `grants`, and the rights to write its logs and traces and, with a `network`, to run in a VPC."""
         in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
         role = iam.Role(
             self,

@@ -92,6 +92,7 @@ class ServedEndpoint(Construct):
     def _create_role(
         self, task: str | None, storage: Storage, asset: assets.Asset | None, repository_arn: str
     ) -> iam.Role:
+        """Create the container's role, which reads `asset` and one task's models, or the served files of all tasks if `task` is None."""
         first = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
         shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
         return SageMakerRole(

@@ -89,6 +89,7 @@ class TrainingWorkflow(Construct):
     # --- the definition
 
     def _build_definition(self) -> sfn.IChainable:
+        """Build a run's state machine: start, repeat the rounds (select, train, seal, aggregate, close, evaluate), publish and promote."""
         functions = self._functions
         start = create_invoke_state(self, "StartRun", functions.start_run, START_REQUEST)
         more = sfn.Choice(self, "MoreRounds?")
@@ -156,11 +157,13 @@ class TrainingWorkflow(Construct):
         return wanted.otherwise(self._train_clients())
 
     def _wait_for_devices(self) -> sfn.Choice:
-        """Create the states that invite devices or sites, and wait for their updates.
+        """Create the states that invite devices or sites and wait for their updates, and return the choice state that leads into them.
 
-        The wait succeeds when enough updates have arrived (`edgetrain.api.rounds.add_update` returns the task token), when the time is
+        The wait ends when enough updates have arrived (`edgetrain.api.rounds.add_update` returns the task token), when the time is
         over, or when no device was seen for half of it. Step Functions requires a heartbeat that is shorter than the timeout. Sites send
         none, so they have their own state.
+
+        The choice skips the wait if the round wants no device or site. A timeout is no failure: SealRound checks the quorum afterwards.
         """
         invite = self._invite(
             "InviteDevices", build_payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds"
@@ -343,6 +346,7 @@ class TrainingWorkflow(Construct):
     # --- the role
 
     def _create_role(self) -> iam.Role:
+        """Create the state machine's role, which invokes the rounds' functions, reads the clients' batches, and waits for executions."""
         role = iam.Role(
             self,
             "Role",

@@ -19,8 +19,8 @@ BLOCK: Final = 1 << 16
 def compute_value_bound(name: str, statistics: Collection[str], number_format: NumberFormat, examples: int) -> float:
     """Return the largest magnitude allowed in the tensor `name` of an update that was trained on this many `examples`.
 
-    For weights, this is the run's `max_abs_delta`. `statistics` names the moving means and variances, which have the magnitude of the data.
-    They may change by as much as fits into the sums, after weighting by the number of examples.
+    For weights, this is the run's `max_abs_delta`. `statistics` names the moving means and variances of normalisation layers, which have
+    the magnitude of the data. They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     return (
         LARGEST_WHOLE * compute_split_unit(number_format) / examples

@@ -56,6 +56,7 @@ def _count_tiles(run_input: RunInput) -> int:
 
 
 def _count_round_events(run_input: RunInput) -> int:
+    """Return how many events one round adds to the history of the state machine's execution."""
     return (
         EVENTS_PER_ROUND
         + EVENTS_PER_TILE * _count_tiles(run_input)

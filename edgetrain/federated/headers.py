@@ -145,7 +145,7 @@ def check_metadata(header: Header, expected: Mapping[str, str], *, client: str =
 
     Raises:
         WrongNumExamples: the number of examples differs.
-        UpdateForAnotherRound: run, round, client or base model differ.
+        UpdateForAnotherRound: run, round, client or the global model that it was trained from differ.
     """
     for name, value in expected.items():
         claimed = header.metadata.get(name)
@@ -180,6 +180,7 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
 
 
 def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
+    """Return a tensor's type, shape and byte range in the file from its safetensors header entry, and raise if that is invalid."""
     dtype, shape, (begin, end) = entry["dtype"], entry["shape"], entry["data_offsets"]
     if len(shape) > limits.MAX_DIMENSIONS:  # their product would be an unbounded number
         raise ValueError(f"{name[:100]}: {len(shape)} dimensions, expected at most {limits.MAX_DIMENSIONS}")
@@ -194,6 +195,7 @@ def _parse_layout(name: str, entry: Any, data_begin: int) -> TensorLayout:
 
 
 def _parse_metadata(document: Any) -> dict[str, str]:
+    """Return a safetensors header's metadata unchanged, or raise `ValueError` if they are not an object of strings."""
     if not isinstance(document, dict) or not all(isinstance(value, str) for value in document.values()):
         raise ValueError("the metadata are not an object of strings")
     return document
@@ -212,4 +214,5 @@ def _parse_json_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _refuse_json_constant(name: str) -> Any:
+    """Raise `ValueError` for NaN or Infinity, which Python's JSON parser would otherwise accept."""
     raise ValueError(f"{name} is not JSON")

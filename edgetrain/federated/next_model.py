@@ -56,8 +56,8 @@ def make_next_model(
         write: receives the new file, piece by piece.
         state: the strategy's state after the previous round, by array name, as raw little-endian float64. None in the first round.
         write_state: by array name, receives the state after this round, in the same form.
-        statistics: names of the tensors that get the plain mean of the clients' changes. The strategy may override that for auxiliary
-            tensors.
+        statistics: names of the tensors that get the plain mean of the clients' changes, such as the moving means and variances of
+            normalisation layers. The strategy may override that for auxiliary tensors.
         ranges: whether `partials` are a robust rule's results for consecutive ranges of the parameters (`combine_updates`), instead of
             sums.
         round_number: passed on to the strategy.

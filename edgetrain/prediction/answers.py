@@ -111,5 +111,6 @@ def compute_best_scores(detections: Sequence[Sequence[Detection]], classes: int)
 
 
 def _format_detection(labels: Sequence[str], detection: Detection) -> dict[str, Any]:
+    """Return a detection as it appears in an answer: its label's name, its score and its box."""
     _, score, *box = detection.row()
     return {"label": labels[detection.label], "score": score, "box": box}

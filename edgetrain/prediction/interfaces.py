@@ -108,6 +108,7 @@ def _takes_images(spec: TaskSpec) -> bool:
 
 
 def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
+    """Return the interface of a detector that takes images of this shape."""
     return ModelInterface(
         task=spec.task,
         title=spec.title,
@@ -125,6 +126,7 @@ def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) ->
 
 
 def _describe_column(entry: Mapping[str, Any]) -> InputColumn:
+    """Describe a table's input column from its stored entry. It accepts missing values unless it is a number without a stored mean."""
     kind = entry["kind"]
     return InputColumn(
         name=entry["name"],

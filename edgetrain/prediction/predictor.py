@@ -144,7 +144,10 @@ class Predictor:
 
 
 def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> OnnxModel:
-    """Load a trainer's graph as its `onnx.json` describes it. Raises as `OnnxModel` does."""
+    """Load the ONNX model that a trainer exported, as its `onnx.json` describes it. Raises as `OnnxModel` does.
+
+    The result is an `OnnxDetector` if the description has a score threshold (`min_score`), and a plain `OnnxModel` otherwise.
+    """
     shape, labels = described.interface.shape, described.interface.labels
     if described.min_score is None:
         return OnnxModel(model, threads, shape=shape, image=described.image)
@@ -214,6 +217,7 @@ def encode_inputs(interface: ModelInterface, form: Form | None, inputs: Inputs, 
 
 
 def _encode_table(interface: ModelInterface, form: Form | None, table: Table, words: Words) -> EncodedInputs:
+    """Encode a table's rows as the model's inputs, with remarks such as unused columns. Raise `InputInvalid` if the table does not fit."""
     if form is None or form.columns is None:
         raise make_wrong_input_error(interface, "a table")
     table = replace(table, notes=[*table.notes])
@@ -227,10 +231,12 @@ def _encode_table(interface: ModelInterface, form: Form | None, table: Table, wo
 
 
 def _name_image(image: ImageLike, row: int) -> str:
+    """Return what messages call an image: its path, or else its row in the input."""
     return str(image) if isinstance(image, Path) else f"the input, row {row}"
 
 
 def _read_spec(file: Path, kind: type[Spec]) -> Spec:
+    """Read a model's description from a JSON file, or raise `ProgramInvalid` if it is unreadable or invalid."""
     try:
         return kind.model_validate_json(file.read_bytes())
     except OSError as error:

@@ -164,6 +164,7 @@ def ensure_batch_axis(interface: ModelInterface, array: Array) -> Array:
 
 
 def _parse_json_text(text: str, where: str) -> Any:
+    """Parse JSON, or raise `InputInvalid` with a message that calls the text `where`."""
     try:
         return parse_json(text)
     except JsonInvalid as error:
@@ -171,6 +172,7 @@ def _parse_json_text(text: str, where: str) -> Any:
 
 
 def _extract_instances(document: Any, where: str) -> list[Any]:
+    """Return the list in `{"instances": [...]}`, or raise `InputInvalid` for any other document."""
     if not isinstance(document, dict) or set(document) != {INSTANCES} or not isinstance(document[INSTANCES], list):
         raise InputInvalid(f'{where} is another document: expected {{"{INSTANCES}": [...]}} and no other field')
     return [*document[INSTANCES]]
@@ -268,6 +270,7 @@ def _convert_cell(value: Any, row: str, name: str) -> Any:
 
 
 def _decode_base64_image(interface: ModelInterface, instance: Any, row: str) -> bytes:
+    """Return the bytes in `{"data": "<base64>"}`, which may be a data URL or lack padding, or raise `InputInvalid`."""
     if not isinstance(instance, Mapping) or set(instance) != {"data"} or not isinstance(instance["data"], str):
         raise InputInvalid(f"{row} is something else: expected {describe_expected_instance(interface)}")
     text = "".join(instance["data"].rpartition(";base64,")[2].split()).rstrip("=")

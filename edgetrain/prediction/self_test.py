@@ -78,6 +78,7 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
 
 
 def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
+    """Run the model on the self-test's input, and raise `SelfTestFailed` unless it gives the recorded answer within the tolerance."""
     if test.output not in model.outputs:
         raise SelfTestFailed(f"the self-test failed: the model has no output {test.output!r}")
     answer = model.run(np.resize(np.array(test.input), model.shape), test.output).ravel()[:: test.every]
@@ -91,6 +92,7 @@ def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
 
 
 def _read_image(file: Path) -> Array:
+    """Return an image file's RGB pixels."""
     from edgetrain.detection.pictures import read_picture  # imports Pillow, which functions that only publish lack
 
     return read_picture(file.read_bytes()).rgb

@@ -122,6 +122,7 @@ def _apply_robust_rule(
 
 
 def _get_tile(sealed: SealedRound, index: int) -> Tile:
+    """Return the tile with this index from a round's seal, or raise `DataInvalid` if there is none."""
     for tile in sealed.tiles:
         if tile.index == index:
             return tile
@@ -141,6 +142,7 @@ def _open_updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Updat
 def _build_tile_result(
     run: RunRecord, cohort: Cohort, tile: Tile, receipts: Sequence[Receipt], summed: TileSum, written: Written
 ) -> TileResult:
+    """Return a tile's record: where its partial sum is stored, its weight, and which updates were accepted, refused and unclipped."""
     kinds = {receipt.client: receipt.kind for receipt in receipts}
     return TileResult(
         tile=tile,

@@ -62,7 +62,7 @@ def close_round(
 
     Raises:
         QuorumNotReached: fewer than `min_clients` updates remain after the tiles' refusals.
-        DataInvalid: the checksum of the base model or of the strategy's state differs from the record.
+        DataInvalid: the checksum of the current global model or of the strategy's state differs from the record.
         StrategyInvalid: the run's own strategy fails.
     """
     key = keys.closed_round(request.run_id, request.round)

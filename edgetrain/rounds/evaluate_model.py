@@ -401,6 +401,7 @@ def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -
 
 
 def _decode_examples(program: Program, body: bytes) -> Examples:
+    """Decode stored examples into inputs and targets by name. A task that reads its own data has no separate targets."""
     if program.spec.reads_own_data:
         return OwnData.decoded(body), {}
     tensors = weights.decode_as_views(body)

@@ -19,7 +19,7 @@ from edgetrain.stores.base import read_verified, write_record
 
 
 def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord, request: RoundRequest) -> None:
-    """Evaluate the run's base version, and write its metrics as `reported.json`, once.
+    """Evaluate the version that the run names as `base_version`, and write its metrics as `reported.json`, once.
 
     Raises:
         QuorumNotReached: no site or device has measured the version, or fewer than `min_clients`.
@@ -41,6 +41,7 @@ def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord
 
 
 def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
+    """Measure the run's initial model on the stored test set, and return its metrics with an assessment, or a detector's findings."""
     program = programs.get(stores, run.task, run.program_id)
     assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
     model = weights.decode_as_views(read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256))

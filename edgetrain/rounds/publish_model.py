@@ -113,7 +113,7 @@ def _resolve_thresholds(
 ) -> tuple[float | None, float | None]:
     """Return a detector's score threshold, and the score below which a detection counts as uncertain.
 
-    They are the measured ones, or else the base version's, which a private run does not inherit.
+    They are the measured ones, or else those of the version that the run started from, which a private run does not inherit.
     """
     if measured.min_score is None:
         return read_base_thresholds(stores.models, run)
@@ -164,6 +164,7 @@ def _build_version_files(
 
 
 def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
+    """Return a detector's JSON description with `min_score` as its score threshold; unchanged if that is None."""
     if min_score is None:
         return detector
     chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
@@ -173,6 +174,7 @@ def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
 def _store_version_file(
     stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer
 ) -> FileEntry:
+    """Store one file of a version, from bytes or as a verified copy of a run's model, and return its entry for the manifest."""
     key = keys.model_file(task, version, name)
     if isinstance(body, ModelPointer):
         size = copy_verified(stores.runs, body.key, body.sha256, stores.models, key).size

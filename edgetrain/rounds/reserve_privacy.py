@@ -123,7 +123,7 @@ def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None)
 
 
 def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
-    """Return the privacy loss of the round's model, including that of the task and of the base versions from which it descends."""
+    """Return the privacy loss of the round's model, including that of the task's column statistics and of the versions it descends from."""
     if run.origins is None:
         return None
     loss = None if run.origins.unprotected else compute_privacy_loss(run.origins.earlier.including(share), delta)

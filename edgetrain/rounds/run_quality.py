@@ -133,6 +133,7 @@ def _build_quality(
     test: Findings,
     training: Findings | None = None,
 ) -> Quality:
+    """Return a detector's quality record. Without findings on the `training` data, it says why: they are private or remote."""
     unmeasured: Unmeasured | None = None
     if training is None:
         unmeasured = "private" if run.is_protected else "remote"

@@ -11,7 +11,10 @@ from edgetrain.stores.base import ObjectStore, find_record, read_record
 def resolve_threshold(
     models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn
 ) -> tuple[float, ChosenOn]:
-    """Return a score threshold and its origin: `chosen`, from the data `where`; or else the base version's; or else the default."""
+    """Return a detector's score threshold, and where it comes from.
+
+    It is `chosen`, from the data `where`; or else that of the version that the run started from; or else the default.
+    """
     if chosen is not None:
         return chosen, where
     inherited, _ = read_base_thresholds(models, run)
@@ -19,7 +22,7 @@ def resolve_threshold(
 
 
 def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
-    """Return the base version's score threshold, and its score below which a detection counts as uncertain.
+    """Return the score threshold of the version that the run started from, and its score below which a detection counts as uncertain.
 
     Both are None if the run is private or has no base version, or if that version lacks either value.
     """
@@ -40,6 +43,7 @@ def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
 
 
 def _find_threshold(models: ObjectStore, task: str, version: int) -> float | None:
+    """Return a version's score threshold, from its detector's description or else its manifest; None if it has none."""
     detector = find_record(models, keys.model_file(task, version, keys.DETECTOR_FILE), DetectorSpec)
     if detector is not None:
         return detector.min_score

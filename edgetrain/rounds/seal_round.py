@@ -49,6 +49,11 @@ def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock =
 
 
 def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: float) -> SealedRound:
+    """Check the quorum, stop accepting updates, record the refusals, and write and return the round's seal.
+
+    Raises:
+        QuorumNotReached: too few updates were accepted. The round then stays open.
+    """
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     kinds = list_participants(run)
     first = [kind.collect(stores, cohort, request) for kind in kinds]

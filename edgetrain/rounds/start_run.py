@@ -201,4 +201,5 @@ def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
 
 
 def _is_complete(row: RunRow, rounds: int) -> bool:
+    """Return whether the run has succeeded with at least this many rounds."""
     return row.status == "SUCCEEDED" and rounds <= row.rounds

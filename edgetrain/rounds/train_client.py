@@ -158,6 +158,7 @@ class _BatchWork:
 def _read_batch_work(
     stores: RoundStores, programs: ProgramCache, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
 ) -> _BatchWork:
+    """Read what the clients of a batch share: the run, the cohort, the training program, the global model and any own strategy's code."""
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     program = programs.get(stores, run.task, run.program_id)
@@ -260,6 +261,7 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
 def _read_examples(
     stores: RoundStores, program: Program, member: ClientData
 ) -> tuple[Inputs, dict[str, npt.NDArray[np.generic]]]:
+    """Read a client's verified examples as inputs and targets, with any sample weights. Raise `DataInvalid` if the index disagrees."""
     try:
         body = read_verified(stores.data, member.key, member.sha256)
     except ObjectNotFound as error:
@@ -275,6 +277,7 @@ def _read_examples(
 
 
 def _record_refusal(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:
+    """Store a client's refusal in the state table. An error that is not an `UpdateRefused` is recorded as `TrainingFailed`."""
     if not isinstance(error, UpdateRefused):
         error = TrainingFailed(f"{type(error).__name__}: {error}")
     error.client = client

@@ -86,6 +86,7 @@ class Alarms(Construct):
         self.all = [self._create_alarm(name, spec, topic) for name, spec in specs.items()]
 
     def _create_alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
+        """Create an alarm on a fixed threshold, or on anomalies if `spec.learned`. It notifies `topic`, and ignores missing data."""
         operators = cloudwatch.ComparisonOperator
         common: dict[str, Any] = {
             "metric": spec.metric,
@@ -109,6 +110,7 @@ class Alarms(Construct):
 
 
 def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarms, by name, for a failed run, a quorum that was nearly missed, and a high share of refused updates."""
     return {
         "RunFailed": AlarmSpec(
             metric=federation.get_execution_metric("ExecutionsFailed"),
@@ -133,6 +135,7 @@ def _define_run_alarms(federation: FederationMetrics) -> Mapping[str, AlarmSpec]
 
 
 def _define_training_alarms(central: WorkflowMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarm, by name, for a failed central training."""
     return {
         "TrainingFailed": AlarmSpec(
             metric=central.get_execution_metric("ExecutionsFailed"),
@@ -144,6 +147,7 @@ def _define_training_alarms(central: WorkflowMetrics) -> Mapping[str, AlarmSpec]
 
 
 def _define_function_alarms(watched: MonitoredResources) -> Mapping[str, AlarmSpec]:
+    """Return the alarms, by name, for Lambda functions that come near their timeout, are throttled, or fail."""
     federation, central, api = watched.federation, watched.central, watched.api
     detect = "DetectObjects"
     errors = {
@@ -202,6 +206,7 @@ def _define_api_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
 
 
 def _define_rollout_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarms, by name, for a roll-out that has halted or stalled."""
     return {
         "RolloutHalted": AlarmSpec(
             metric=api.get_rollout_metrics()["halted"],
@@ -239,6 +244,7 @@ def _define_endpoint_alarms(name: str, description: str, endpoint: EndpointMetri
 
 
 def _define_score_drift_alarms(task: str, api: ApiMetrics) -> Mapping[str, AlarmSpec]:
+    """Return the alarm, by name, for a task's best detection scores leaving the range that CloudWatch predicts."""
     return {
         f"{endpoint_id(task)}ScoresDrifted": AlarmSpec(
             metric=api.get_best_score_metric(task),

@@ -40,6 +40,7 @@ class Dashboard(Construct):
 
 
 def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of runs: their outcomes, the duration of rounds, updates beyond the quorum, and failures by error."""
     federation = watched.federation
     ended = [
         federation.get_execution_metric(f"Executions{status}")
@@ -59,6 +60,7 @@ def _build_runs_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of clients: their outcomes, refusals by reason, training time, and the bytes of their updates."""
     federation = watched.federation
     trained = [
         federation.get_state_metric("TrainClientTrained", label="trained"),
@@ -82,6 +84,7 @@ def _build_clients_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_trainings_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of central trainings: their outcomes and versions, rejections by reason, and failures by error."""
     central = watched.central
     ended = [
         central.get_execution_metric(f"Executions{status}") for status in ("Started", "Succeeded", "Failed", "Aborted")
@@ -99,6 +102,7 @@ def _build_trainings_row(watched: MonitoredResources) -> list[cloudwatch.IWidget
 
 
 def _build_functions_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of Lambda functions: errors, throttles, duration as a share of the timeout, and cold starts."""
     federation, central = watched.federation, watched.central
     groups = (federation, central, watched.api)
     longest = [*federation.build_duration_percents(), *central.build_duration_percents()]
@@ -113,6 +117,7 @@ def _build_functions_row(watched: MonitoredResources) -> list[cloudwatch.IWidget
 
 
 def _build_api_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of requests, errors and latency, for the API and for the endpoints."""
     api = watched.api
     answers = [api.get_gateway_metric(metric, "Sum") for metric in ("Count", "4xx", "5xx")]
     deployed = [one for one in (*watched.endpoints.values(), watched.shared_endpoint) if one is not None]
@@ -133,6 +138,7 @@ def _build_api_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 
 
 def _build_devices_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
+    """Return the graphs of detection scores, roll-outs, and reports of stalled roll-outs."""
     api = watched.api
     return _build_row(
         _build_graph(
@@ -149,4 +155,5 @@ def _build_graph(title: str, metrics: Sequence[cloudwatch.IMetric]) -> cloudwatc
 
 
 def _build_row(*widgets: cloudwatch.GraphWidget | None) -> list[cloudwatch.IWidget]:
+    """Return one row of the dashboard: the given graphs, without those that are None because the deployment lacks their metrics."""
     return [widget for widget in widgets if widget is not None]

@@ -126,6 +126,7 @@ class HttpApi(Construct):
     def _add_route(
         self, construct_id: str, route: Route, authorizer: apigateway.IHttpRouteAuthorizer
     ) -> apigateway.HttpRoute:
+        """Add a route to its Lambda function. It is behind `authorizer` if it has scopes or is for devices, and public otherwise."""
         protected = bool(route.scopes) or route.for_devices
         added = apigateway.HttpRoute(
             self,

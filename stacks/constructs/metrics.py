@@ -110,6 +110,7 @@ class WorkflowMetrics(FunctionMetrics):
         return [self._build_duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
 
     def _build_duration_percent(self, names: Sequence[str]) -> cloudwatch.MathExpression:
+        """Return a metric of the highest percentage of its timeout that an invocation of any of these functions took."""
         metrics = {f"{name[0].lower()}{name[1:]}": name for name in names}
         parts = ", ".join(f"{key} / {self.functions[name].timeout_seconds * 1000:g}" for key, name in metrics.items())
         return cloudwatch.MathExpression(

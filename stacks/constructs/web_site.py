@@ -143,6 +143,7 @@ class WebSite(Construct):
     def _create_distribution(
         self, settings: WebSettings, api_host: str, headers: cloudfront.ResponseHeadersPolicy
     ) -> cloudfront.Distribution:
+        """Create the CloudFront distribution, which serves the web app from its bucket, and passes the API's paths on without caching."""
         access = cloudfront.S3OriginAccessControl(
             self, "AccessControl", origin_access_control_name=_make_account_wide_name("site")
         )

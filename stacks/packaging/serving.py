@@ -68,6 +68,7 @@ def build_image_context(cache: Path, project: Path = PROJECT, patterns: Sequence
 
 
 def _build_first_model(task: str, cache: Path) -> FirstModel:
+    """Write the archive of the detector that a task's endpoint starts with into `cache`, and return it with its description."""
     file = cached_folder(cache, {MODEL: FIRST_MODELS[task]()}) / MODEL
     with tarfile.open(file) as archive, archive.extractfile(keys.DETECTOR_FILE) as detector:  # type: ignore[union-attr] # it is a file
         return FirstModel(file, DetectorSpec.model_validate_json(detector.read()))

@@ -50,6 +50,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _serve(settings: Settings) -> None:
+    """Serve predictions over HTTP until the server is stopped. An endpoint for a single task first loads its live version."""
     began, task = time.monotonic(), settings.task
     registry = Registry(_open_store(settings.models_bucket), task, settings.model_dir)
     # The shared endpoint spends its memory on more tasks, instead of on more interpreters for each.
@@ -67,6 +68,7 @@ def _serve(settings: Settings) -> None:
 
 
 def _open_store(bucket: str | None) -> ObjectStore | None:
+    """Return the S3 store of the models' bucket, or None if there is no bucket."""
     if bucket is None:
         return None
     import boto3

@@ -57,6 +57,7 @@ class ServingApplication:
         return self._answer(Request(environ))(environ, start_response)
 
     def _answer(self, request: Request) -> Response:
+        """Answer a ping or an invocation, or return 404 or 405. An invocation is logged, and its response says what served it."""
         method = METHODS.get(request.path)
         if method is None:
             return _make_error_response(

@@ -47,9 +47,11 @@ class _TaskState:
     loads: dict[Version, Future[PredictorPool]] = field(default_factory=dict)
 
     def pools(self) -> list[PredictorPool]:
+        """Return the loaded predictor pools: those of the live version and of the tested one, if they exist."""
         return [pool for pool in (self.live, self.tested) if pool is not None]
 
     def is_checking(self) -> bool:
+        """Return whether a look-up of the task's live version, with its loading, is still in progress."""
         return self.check is not None and not self.check.done()
 
 
@@ -123,6 +125,7 @@ class Models:
             return self._sum_memory()
 
     def _sum_memory(self) -> dict[str, int]:
+        """Return the memory that each task's loaded versions take."""
         return {task: sum(pool.memory for pool in state.pools()) for task, state in self._tasks.items()}
 
     def _mark_used(self, task: str) -> _TaskState:

@@ -83,6 +83,7 @@ def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
 
 
 def _parse_image_batch(body: bytes) -> list[bytes]:
+    """Return the image files in a body `{"instances": [{"data": "<base64>"}]}`, or raise `Refused` with status 400."""
     try:
         document: Any = json.loads(body)
     except (ValueError, RecursionError) as error:
@@ -98,6 +99,7 @@ def _parse_image_batch(body: bytes) -> list[bytes]:
 
 
 def _decode_instance(instance: Any, index: int) -> bytes:
+    """Return the bytes in `{"data": "<base64>"}`, which may lack padding, or raise `Refused` with status 400."""
     if not isinstance(instance, dict) or set(instance) != {"data"} or not isinstance(instance["data"], str):
         raise Refused(400, "invalid_batch", f'instances[{index}]: expected {{"data": "<base64>"}}')
     text = instance["data"].rstrip("=")
@@ -140,6 +142,7 @@ def parse_options(attributes: str) -> RequestOptions:
 
 
 def _parse_score(text: str | None) -> float | None:
+    """Return the attribute `min_score` as a number from 0 to 1, or None if it is absent. Raise `Refused` if it is invalid."""
     if text is None:
         return None
     if not NUMBER.fullmatch(text) or float(text) > 1:
@@ -148,6 +151,7 @@ def _parse_score(text: str | None) -> float | None:
 
 
 def _parse_count(name: str, text: str | None, most: int) -> int | None:
+    """Return the attribute `name` as a whole number from 1 to `most`, or None if it is absent. Raise `Refused` if it is invalid."""
     if text is None:
         return None
     if not re.fullmatch(r"\d{1,6}", text) or not 1 <= int(text) <= most:

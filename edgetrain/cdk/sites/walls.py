@@ -115,6 +115,7 @@ def create_isolated_network(scope: Construct, own: s3.IBucket, data: Sequence[s3
 
 
 def _deny_everyone(name: str, actions: list[str], *resources: str) -> iam.PolicyStatement:
+    """Return a policy statement that denies these actions on these resources to every principal."""
     return iam.PolicyStatement(
         sid=name, effect=iam.Effect.DENY, principals=[iam.AnyPrincipal()], actions=actions, resources=[*resources]
     )

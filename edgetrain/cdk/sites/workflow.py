@@ -72,6 +72,7 @@ class SiteWorkflow(Construct):
         )
 
     def _build_definition(self) -> sfn.IChainable:
+        """Build a site's state machine: ask for work, do it, send the result, and compare after the last round. A trial only reads data."""
         failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
         ask = self._create_transfer_state("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
         send = self._create_transfer_state("Send", ATTEMPT, failed, keeps_reply=False)
@@ -127,5 +128,6 @@ class SiteWorkflow(Construct):
         return [first, later], create_job_state(self, "Compare", compare, INSTANCE_QUOTA_RETRIERS)
 
     def _create_function_state(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
+        """Create a state that invokes `function` for one `step` of the attempt, with the site's policy, and discards its reply."""
         constants = {"step": step, "policy": self._policy}
         return create_invoke_state(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)

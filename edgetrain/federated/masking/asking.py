@@ -6,14 +6,17 @@ from edgetrain.contracts import KeeperTerms, SeedsQuestion, SumQuestion
 
 
 class MaskKeeper(Protocol):
-    """All methods raise `TransientError` if a retry may succeed."""
+    """The party in secure aggregation that decrypts the seeds of the clients' masks, and returns only the sum of the masks.
+
+    All methods raise `TransientError` if a retry may succeed.
+    """
 
     def terms(self) -> KeeperTerms:
         """Return the public key, and what the keeper requires of a run."""
         ...
 
     def unreadable(self, question: SeedsQuestion) -> tuple[str, ...]:
-        """Return the clients whose seeds the keeper cannot open."""
+        """Return the clients whose seeds the keeper cannot decrypt."""
         ...
 
     def masks(self, question: SumQuestion) -> bytes:

@@ -44,10 +44,10 @@ def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
 
 
 def read_sealed_seed(header: Header, *, client: str) -> str:
-    """Return the sealed seed.
+    """Return the seed of an update's mask from its header, in base64 and still sealed, that is, encrypted for the mask keeper.
 
     Raises:
-        UpdateSeedUnreadable: it is missing or cannot be decoded.
+        UpdateSeedUnreadable: it is missing, is not base64, or has the wrong length.
     """
     sealed = header.metadata.get(SEED, "")
     try:

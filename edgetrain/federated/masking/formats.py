@@ -31,5 +31,9 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
 
 
 def count_elements(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
-    """Return the number of elements in an update: one for each parameter, and a second one for each parameter that is a statistic."""
+    """Return the number of integers in a masked update: one for each parameter, and two for each in the tensors named in `statistics`.
+
+    Those are the moving means and variances of normalisation layers. They can be too large for one fixed-point integer, so each is split
+    into two (`edgetrain.federated.sums.large_numbers`).
+    """
     return sum(spec.size * (2 if spec.name in statistics else 1) for spec in specs)

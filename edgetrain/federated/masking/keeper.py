@@ -1,4 +1,4 @@
-"""The mask keeper, which opens the clients' seeds and returns the sum of their masks. It never sees an update."""
+"""The mask keeper, which decrypts the clients' seeds and returns the sum of their masks. It never sees an update."""
 
 import hashlib
 import hmac
@@ -95,6 +95,7 @@ class Keeper:
         return discrete_gaussian(seed, question.first, question.count, float(question.noise or 0))
 
     def _decrypt_seeds(self, question: MaskedRound) -> dict[str, bytes | None]:
+        """Return each client's decrypted seed, or None for one that cannot be decrypted. The last question's result is cached."""
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
             # Earlier clients use the first context. It implies the width where that matters, because noise is only added to 8 bytes.

@@ -1,6 +1,7 @@
 """Encryption of seeds for the mask keeper: HPKE (RFC 9180) in base mode, with P-256, HKDF-SHA256 and AES-128-GCM.
 
-The context, HPKE's `info`, names the sum for which the seed may be used. With another context the seed cannot be opened.
+To *seal* a seed is to encrypt it, and to *open* it is to decrypt it; this is unrelated to a round's seal. The context, HPKE's `info`, names
+the sum for which the seed may be used. With another context the seed cannot be opened.
 """
 
 import base64
@@ -40,7 +41,7 @@ def encode_public_key(key: PrivateKey) -> str:
 
 
 def seal_seed(seed: bytes, keeper: str, context: bytes) -> str:
-    """Encrypt a seed to the keeper's public key.
+    """Encrypt a mask's seed to the mask keeper's public key, bound to `context`, and return it in base64.
 
     Raises:
         ValueError: the key is not a point on the curve.
@@ -50,7 +51,7 @@ def seal_seed(seed: bytes, keeper: str, context: bytes) -> str:
 
 
 def open_seed(sealed: str, key: PrivateKey, context: bytes) -> bytes | None:
-    """Return the seed, or None if it is invalid or was sealed to another key or in another context."""
+    """Decrypt a mask's seed. Return None if it is invalid, or was encrypted for another key or in another context."""
     try:
         seed = SUITE.decrypt(base64.b64decode(sealed), key, info=context)
     except (InvalidTag, ValueError):

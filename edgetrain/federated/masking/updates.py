@@ -1,4 +1,4 @@
-"""Masked updates: one tensor of bytes, with the sealed seed of its mask, or the context of a site's peers."""
+"""Masked updates: one tensor of bytes, with the seed of its mask, encrypted for the mask keeper, or the context of a site's peers."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -35,7 +35,7 @@ def mask_update(
     """Return the file that a client sends instead of its plain update, which has `metadata`. The same `peers` may cover only one.
 
     Raises:
-        UpdateOutOfBounds: a statistic of the client's data does not fit into the masked sum.
+        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked sum.
     """
     client, examples = metadata["client"], int(metadata["num_examples"])
     size, noise = number_format.masked_bytes or 8, number_format.masked_noise
@@ -51,10 +51,10 @@ def mask_update(
 def quantize_and_mask(
     delta: Delta, spec: TaskSpec, number_format: NumberFormat, weight: int, mask: Mask, *, client: str = ""
 ) -> npt.NDArray[np.uint8]:
-    """Return the integers of an update, with a mask, as bytes.
+    """Multiply an update by `weight`, round it to fixed-point integers, add the mask, and return the result as bytes.
 
     Raises:
-        UpdateOutOfBounds: a statistic does not fit into the masked sum.
+        UpdateOutOfBounds: the change of a normalisation layer's moving mean or variance does not fit into the masked sum.
     """
     size = number_format.masked_bytes or 8
     masked = np.empty(size * count_elements(spec.weights, spec.statistics), np.uint8)

@@ -6,6 +6,9 @@ distribution (PLD; Doroshenko et al. 2022) each give an upper bound on epsilon, 
 An observer who knows the cohorts gains nothing from the sampling: a round is then the Gaussian mechanism with the sampling probability,
 and otherwise reveals nothing. That is the *cohort epsilon*. Devices are not sampled, and are accounted exactly (`gaussian`). A
 federation's epsilon is the larger of that of its imported clients and that of its devices.
+
+The *uses* of a task's data are what is charged to its privacy budget: each run's *share* (its rounds and noisy metrics), and each noisy
+release of the task's column statistics (means and deviations).
 """
 
 from collections import Counter
@@ -40,7 +43,7 @@ GaussianRounds = tuple[float, float, int]
 
 
 def compute_epsilon(uses: Uses, delta: float) -> float:
-    """Return the epsilon of the composed uses, against an observer who does not know the cohorts.
+    """Return the epsilon of all `uses` (runs and noisy column statistics) together, against an observer who does not know the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -49,7 +52,7 @@ def compute_epsilon(uses: Uses, delta: float) -> float:
 
 
 def compute_privacy_loss(uses: Uses, delta: float) -> PrivacyLoss:
-    """Return the epsilon of the composed uses, and the larger one against an observer who knows the cohorts.
+    """Return the epsilon of all `uses` (runs and noisy column statistics), and the larger one for an observer who knows the cohorts.
 
     Raises:
         ExtraMissing: dp-accounting is not installed.
@@ -110,7 +113,7 @@ def calibrate_noise(epsilon: float, delta: float, sampling_probability: float, r
 
 
 def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
-    """Return the share with the smallest noise multiplier that keeps it within `epsilon`."""
+    """Return a run's `share` of the budget with the smallest noise multiplier that keeps it within `epsilon`, or raise `ValueError`."""
 
     def with_noise(noise: float) -> Uses:
         return Uses(runs=(share.model_copy(update={"noise_multiplier": noise}),))
@@ -137,7 +140,10 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
 
 
 def _count_sampled_rounds(uses: Uses) -> tuple[GaussianRounds, ...]:
-    """Return the Gaussian mechanisms that are composed for an imported client: rounds, statistics and metrics."""
+    """Return the Gaussian mechanisms that are composed for an imported client: rounds, the task's column statistics, and metrics.
+
+    Each entry is a noise multiplier, a sampling probability, and how often that mechanism is applied.
+    """
     counts = Counter((share.noise_multiplier, 1.0) for share in uses.statistics)
     for share in uses.runs:
         if share.clients != "devices":
@@ -207,6 +213,7 @@ def _compose(accountant: Any, rounds: Iterable[GaussianRounds], delta: float) ->
 
 
 def _import_dp_accounting() -> Any:
+    """Import and return the module `dp_accounting`, or raise `ExtraMissing` with the command that installs it."""
     try:
         import dp_accounting
     except ImportError as error:

@@ -1,4 +1,7 @@
-"""The budget of a task's data: which uses it allows, and the room that runs in progress keep in it."""
+"""The privacy budget of a task's data: what may be charged to it, and how much of it runs in progress have reserved.
+
+A *use* is one charge: a run's rounds and noisy metrics (its *share*), or one noisy release of the task's column statistics.
+"""
 
 from collections.abc import Collection, Iterable
 from typing import Final
@@ -11,7 +14,7 @@ INSTEAD_OF_CENTRAL: Final = "a private federated run in place of central trainin
 
 
 def refuse_without_privacy(budget: PrivacyBudget, expected: str = "privacy in the run's input") -> None:
-    """Refuse a use without privacy if the data have a budget. `expected` is what the user can do instead.
+    """Refuse to use data without differential privacy if they have a privacy budget. `expected` is what the user can do instead.
 
     Raises:
         InvalidRunInput: they have one.
@@ -24,9 +27,10 @@ def refuse_without_privacy(budget: PrivacyBudget, expected: str = "privacy in th
 
 
 def list_charged_uses(budget: PrivacyBudget, devices: Iterable[CheckIn], running: Collection[str] = ()) -> Uses:
-    """Return what counts against a budget: all reserved rounds of the `running` runs, and the completed rounds of the others.
+    """Return what is charged to a privacy budget: the rounds and noisy metrics of each run, and the task's noisy column statistics.
 
-    In the others, a device is charged for the rounds that it took part in. The uses are those of the device with the highest total.
+    The `running` runs count with all their reserved rounds, and the others with their completed rounds. In those others, a device is
+    charged only for the rounds that it took part in, and the result has the rounds of the device with the highest total privacy cost.
     """
     past = [share for share in budget.runs if share.run_id not in running and share.clients in ("devices", "both")]
 
@@ -54,7 +58,8 @@ def charge_run(
 ) -> PrivacyBudget:
     """Return the budget with a run's completed rounds charged, and with room for those that it has reserved.
 
-    Runs that are not `running` lose their room, and have to reserve it again if they are resumed.
+    Runs that are not `running` lose their room, and have to reserve it again if they are resumed. The budget is returned unchanged if it
+    already has more rounds of this run than `share`.
 
     Raises:
         PrivacyBudgetSpent: there is not enough left.
@@ -73,11 +78,14 @@ def charge_run(
 def charge_program(
     budget: PrivacyBudget, program_id: str, origin: TaskOrigin, devices: Collection[CheckIn], running: Collection[str]
 ) -> PrivacyBudget:
-    """Return the budget after a program was given to clients, with the noisy statistics in its task charged once.
+    """Return the privacy budget after a training program was given to clients, with its task's noisy column statistics charged once.
+
+    `origin` says where the task's values come from. If they come from the clients' data without noise, the program is recorded among the
+    budget's `exposing_programs` instead.
 
     Raises:
         InvalidRunInput: it has values from the clients' data, and these have a budget.
-        PrivacyBudgetSpent: there is not enough left for its statistics.
+        PrivacyBudgetSpent: there is not enough left for its column statistics.
     """
     if origin.kind == "clients":
         refuse_without_privacy(budget, "a task with public classes and columns (docs/privacy.md#public-values)")

@@ -39,7 +39,10 @@ EXACT: Final = Context(prec=50)
 
 
 def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dict[str, Float32]:
-    """Return an update whose Euclidean norm, over its tensors in this order, is at most `norm`. A shorter update is returned unchanged."""
+    """Return the update `delta`, scaled down so that its Euclidean norm, over its tensors in this order, is at most `norm`.
+
+    An update within the norm is returned unchanged. So is one with NaN or infinity, which is refused later.
+    """
     length = compute_norm(delta[name] for name in order)
     if length <= norm or not isfinite(length):  # non-finite updates are refused, not repaired
         return dict(delta)
@@ -58,7 +61,10 @@ def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float
 
 
 def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
-    """Return the noise multiplier for the sum of the updates. It is larger than the round's if an adaptive clip norm takes a part."""
+    """Return the noise multiplier for the sum of the updates. It is larger than the round's if an adaptive clip norm takes a part.
+
+    `earlier` means that an earlier version of Edgetrain began the run.
+    """
     noise = privacy.noise_multiplier
     if settings.clip_norm != ADAPTIVE:
         return noise
@@ -75,7 +81,10 @@ def adapt_clip_norm(
     *,
     earlier: bool = False,
 ) -> float:
-    """Return the clip norm of the next round, from the number of this round's updates that were below its norm."""
+    """Return the clip norm of the next round, from the number of this round's updates that were below its norm.
+
+    The number gets noise from `seed`. A clip norm that is not adaptive is returned unchanged.
+    """
     if settings.clip_norm != ADAPTIVE:
         return privacy.clip_norm
     steps = (2 * unclipped - clients) * COUNT_STEPS  # twice the count, in which a client has 1 or -1

@@ -64,6 +64,10 @@ def describe_privacy_loss(loss: PrivacyLoss) -> str:
 
 
 def _assess_base(unprotected: str | None) -> PrivacyCondition:
+    """Return the condition that epsilon includes the base version (the one that the run started from) and its ancestors.
+
+    It is broken if `unprotected` gives a reason why the model has no epsilon, and holds otherwise.
+    """
     if unprotected:
         return PrivacyCondition(name="base", state="broken", why=f"The model has no epsilon: {unprotected}.")
     return PrivacyCondition(
@@ -72,6 +76,7 @@ def _assess_base(unprotected: str | None) -> PrivacyCondition:
 
 
 def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared: bool) -> tuple[PrivacyCondition, ...]:
+    """Return the conditions of an epsilon per example. `has_noise`: sites share noisy metrics. `is_declared`: a trainer does the DP-SGD."""
     return (
         PrivacyCondition(name="task", state="holds", why=EXAMPLE_TASK),
         PrivacyCondition(name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS),
@@ -82,6 +87,7 @@ def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared:
 
 
 def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
+    """Return the conditions of an epsilon per client: on the task's values, the metrics, the base version and the published counts."""
     return (
         PrivacyCondition(name="task", state="holds", why=TASK[origins.task]),
         PrivacyCondition(name="metrics", state="holds", why=METRICS[origins.metrics]),

@@ -1,4 +1,8 @@
-"""What the models of a run with `example_privacy` depend on, and their epsilon per example. This module does not import NumPy."""
+"""What the models of a run with `example_privacy` depend on, and their epsilon per example. This module does not import NumPy.
+
+A *use* of the examples is one charge to that epsilon: a run's steps of DP-SGD, or one noisy release of the task's column statistics. A
+model also inherits the uses of its *base* version, the one that its run started from.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -24,10 +28,11 @@ EXAMPLE_USES: Final = "example_uses"
 
 
 def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
-    """Return the uses of the examples that a run's task and its base version bring along.
+    """Return what counts towards a run's epsilon per example before it trains: its task's column statistics and its base version.
 
-    A task's statistics have noise that hides whether a client has data. One example can change a client's part in them from one extreme to
-    the other, which is twice as far, so their noise counts half.
+    `base` is the version that the run starts from. The column statistics have noise that hides whether a client has data. One example can
+    change a client's part in them from one extreme to the other, which is twice as far, so their noise counts half. If that is too little
+    noise, the result says that the model has no epsilon.
 
     Raises:
         InvalidRunInput: the task has values from the clients' data as they are.
@@ -43,7 +48,10 @@ def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manife
 
 
 def read_example_uses(manifest: Manifest) -> ExampleUses | None:
-    """Return the uses that a version depends on, or None if its run had no `example_privacy`."""
+    """Return what a version's epsilon per example is composed of, from its manifest; None if its run had no `example_privacy`.
+
+    These are the DP-SGD steps of its run and of the versions that it descends from, and any noisy column statistics of their task.
+    """
     entry = manifest.lineage.get(EXAMPLE_USES)
     return None if entry is None else ExampleUses.model_validate(entry)
 
@@ -56,7 +64,7 @@ def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> Exampl
 
 
 def compute_example_epsilon(uses: ExampleUses, delta: float) -> float | None:
-    """Return the epsilon per example of all these uses together, or None if there is none."""
+    """Return the epsilon per example of all `uses` (DP-SGD steps and noisy column statistics), or None if they are marked unprotected."""
     return None if uses.unprotected else compute_tight_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
 
 
@@ -101,6 +109,10 @@ def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int)
 
 
 def _inherit_uses(base: Manifest | None) -> ExampleUses:
+    """Return the privacy charges per example that a run inherits from `base`, the version that it starts from.
+
+    There are none without a base or with a pretrained one. A base trained without `example_privacy` marks the result as unprotected.
+    """
     if base is None or base.lineage.get("architecture") == "pretrained":
         return ExampleUses()
     why = f"it descends from version {base.version}, which was trained without example_privacy"

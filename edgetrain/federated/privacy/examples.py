@@ -39,6 +39,8 @@ MAX_GAIN: Final = 1.5
 def compute_rdp_epsilon(releases: Releases, delta: float) -> float:
     """Return the Renyi accountant's epsilon of one example after these releases, which is what ledgers charge.
 
+    `releases` are kinds of DP-SGD steps, each with its number of steps.
+
     Raises:
         ValueError: `delta` is not between 0 and 1, or a number of steps is negative.
     """

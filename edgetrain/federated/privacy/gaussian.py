@@ -27,6 +27,7 @@ def calibrate_gaussian_noise(epsilon: float, delta: float) -> float:
 
 
 def _compute_delta(cost: float, epsilon: float) -> float:
+    """Return the exact delta at `epsilon` of composed Gaussian mechanisms. `cost` is the sum of their 1 / noise_multiplier^2."""
     mu = sqrt(cost)
     below, above = (erfc((epsilon / mu + side * mu / 2) / sqrt(2)) / 2 for side in (-1, 1))
     return below - exp(epsilon + log(above)) if above else below

@@ -1,5 +1,8 @@
 """The origin of everything that a private run publishes. This module does not import NumPy.
 
+A value's *origin* says where it comes from: it is public, or computed from the clients' data with noise, or taken from them as they are. A
+version's *lineage* is the part of its manifest that says how it was made.
+
 The rule is that a printed epsilon covers all that its audience can see. So each part is public, or has noise and is charged, or is left
 out. A run for which none of these is possible is refused before it begins.
 """
@@ -63,14 +66,16 @@ def has_clients_classes(index: DataIndex) -> bool:
 
 
 def count_measured_clients(origins: RunOrigins | None, clients: int) -> int:
-    """Return the number of clients on whose test sets a metric with noise is wanted."""
+    """Return the number of clients on whose test sets a metric with noise is wanted; 0 if the run wants no such metric."""
     return min(clients, limits.MAX_EVALUATION_CLIENTS) if origins is not None and origins.metrics == "noise" else 0
 
 
 def determine_origins(
     run_input: RunInput, index: DataIndex, program: ProgramPointer, spec: TaskSpec, base: Manifest | None
 ) -> RunOrigins:
-    """Return the origins of what a private run will publish.
+    """Return where a private run's task values and metrics come from: whether they are public or have noise, or the metrics are left out.
+
+    The result also has the privacy charges that the run inherits from its task and from `base`, the version that it starts from.
 
     Raises:
         InvalidRunInput: something would come from the clients' data as they are, and cannot be left out. The message has the remedy.
@@ -86,7 +91,10 @@ def determine_origins(
 
 
 def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
-    """Return a run's origins, without metrics if its `share` has none because there were too few clients for their noise."""
+    """Return a run's `origins` with the metrics marked as left out if they needed noise, but there were too few clients for it.
+
+    `share` is the run's charge to the privacy budget, which then has no `metric_noise`. Otherwise `origins` is returned unchanged.
+    """
     is_left_out = origins.metrics == "noise" and share.metric_noise is None
     return origins.model_copy(update={"metrics": None}) if is_left_out else origins
 
@@ -94,10 +102,13 @@ def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
 def redact_lineage(
     lineage: Mapping[str, Any], files: Iterable[str], origins: RunOrigins, model: ModelPrivacy
 ) -> dict[str, Any]:
-    """Return the lineage of a private run's version with these files: with its epsilons, and without what these do not cover.
+    """Return the lineage (the manifest's record of how a version was made) that a private run may publish.
+
+    The data set's id is removed, because it comes from the clients' data. The model's epsilons are added, if it has any, and an entry
+    `privacy` with what they are made of. `files`, the names of the version's files, are only checked.
 
     Raises:
-        DataInvalid: a file or an entry has no origin.
+        DataInvalid: a file or an entry is not known to be public or covered by epsilon.
     """
     published = PUBLISHED | (PUBLIC_TEST_ENTRIES if origins.metrics == "public" else frozenset())
     if unknown := {*lineage, *files} - published - CLIENT_DATA_ENTRIES:
@@ -118,7 +129,7 @@ def read_version_privacy(manifest: Manifest) -> VersionPrivacy | None:
 
 
 def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
-    """Return the origin of the values in a task.
+    """Return where a task's classes, columns and first weights come from: they are public, or its column statistics have noise.
 
     Raises:
         InvalidRunInput: they come from the clients' data as they are, or may.
@@ -150,6 +161,11 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
 def _determine_metrics_origin(
     run_input: RunInput, index: DataIndex, spec: TaskSpec
 ) -> Literal["public", "noise"] | None:
+    """Return "public" if a private run's test set is public, "noise" if its first metric is bounded and can get noise, or else None.
+
+    Raises:
+        InvalidRunInput: `max_error` does not apply, or normalisation statistics or a target would reveal the clients' test sets.
+    """
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
     needs_bound = not is_public and bool(spec.metrics) and metric_of(spec.metrics[0]).is_error
@@ -180,7 +196,7 @@ def is_from_0_to_1(metric: str) -> bool:
 
 
 def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
-    """Return the uses of the data that a base version brings along, and why a model from it has no epsilon, if it has none."""
+    """Return the privacy charges that a run inherits from `base`, the version that it starts from, and why it has no epsilon, or None."""
     if base is None or base.lineage.get("architecture") == "pretrained":
         return Uses(), None
     privacy = read_version_privacy(base)

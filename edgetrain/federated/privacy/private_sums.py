@@ -34,7 +34,10 @@ def derive_seed(secret: bytes, purpose: str, round_number: int) -> bytes:
 
 
 class Noise:
-    """A partial sum of noise, drawn while it is read, or of zeros if `sigma` is 0. Statistics that clients keep get no noise."""
+    """A partial sum of noise, drawn while it is read, or of zeros if `sigma` is 0.
+
+    The tensors in `kept`, normalisation statistics that clients keep to themselves, get no noise.
+    """
 
     def __init__(self, seed: bytes, sigma: float, specs: Sequence[TensorSpec], kept: Collection[str]) -> None:
         self._seed, self._sigma, self._specs, self._kept = seed, sigma, specs, kept
@@ -57,7 +60,10 @@ def privatize_update(
     number_format: NumberFormat,
     seed: bytes,
 ) -> dict[str, Float32]:
-    """Return the update as it leaves its client: clipped, and with noise from `seed` if clients add the noise."""
+    """Return the update as it leaves its client: clipped, and with noise from `seed` if clients add the noise.
+
+    The tensors in `kept`, normalisation statistics that the client keeps to itself, get no noise.
+    """
     clipped = clip(delta, [spec.name for spec in specs], privacy.clip_norm)
     if privacy.noise_multiplier is None:
         return clipped

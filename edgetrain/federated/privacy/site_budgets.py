@@ -71,6 +71,7 @@ def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_r
 
 @lru_cache(maxsize=8)
 def _calibrate_metrics_noise(epsilon: float, delta: float) -> float:
+    """Return the noise multiplier with which `MEASUREMENTS` measurements use up this budget, but at most `MAX_EXAMPLE_NOISE`."""
     try:
         return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget

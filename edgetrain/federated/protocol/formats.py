@@ -109,7 +109,7 @@ class Int8(Plain):
         return Pieces(weights.encode_as_buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
-        """Return an update's size without its header: a byte per weight and a scale per tensor, and float32 for statistics."""
+        """Return an update's size without its header: a byte per weight, a scale per tensor, and float32 for normalisation statistics."""
         return sum(4 * tensor.size if tensor.name in spec.statistics else 4 + tensor.size for tensor in spec.weights)
 
     def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
@@ -133,7 +133,7 @@ class Masked:
         return mask_update(delta, spec, number_format, self.masks, metadata, assignment.peers)
 
     def max_size(self, model_bytes: int) -> int:
-        """Return an upper bound on an update's size. At worst, each float32 is a statistic, and becomes two integers."""
+        """Return an upper bound on an update's size. At worst, each float32 is a moving mean or variance, and becomes two integers."""
         return model_bytes * self.size // 2 + limits.UPDATE_HEADER_BYTES
 
     def check(self, update: Update, rules: UpdateRules) -> None:

@@ -1,8 +1,8 @@
 """Updates with one byte for each weight, rounded stochastically.
 
 A tensor is q * s, with integers q from -127 to 127 and one scale s, the smallest power of two that has room for it. A number d becomes
-q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al., "QSGD", 2017, section 3.1). Statistics stay
-float32: a variance must not fall below zero.
+q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al., "QSGD", 2017, section 3.1). The moving means
+and variances of normalisation layers stay float32: a variance must not fall below zero.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -37,7 +37,10 @@ def choose_scale(largest: float) -> float:
 def quantise_update(
     delta: Mapping[str, Float32], specs: Sequence[TensorSpec], statistics: Collection[str], rng: np.random.Generator
 ) -> dict[str, npt.NDArray[Any]]:
-    """Round an update stochastically to int8. Return the scales, the `statistics` as float32, and the rest. `delta` must be finite."""
+    """Round an update stochastically to int8. `delta` must be finite.
+
+    Return the scales, the tensors named in `statistics` (moving means and variances) as float32, and the rest.
+    """
     scales, rounded = [], {}
     for spec in specs:
         if spec.name in statistics:

@@ -14,6 +14,7 @@ State = Mapping[str, npt.NDArray[np.float64]]
 
 
 def _refuse_auxiliary_group(group: str) -> npt.NDArray[np.float64]:
+    """Raise `KeyError`. This is the default of `Sums.mean_of`, for sums without auxiliary tensors."""
     raise KeyError(group)
 
 

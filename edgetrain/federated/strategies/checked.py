@@ -91,6 +91,7 @@ class CheckedStrategy:
         return following
 
     def _check_state(self, state: Any, params: Float32) -> None:
+        """Raise `StrategyInvalid` unless the strategy's state is a mapping of arrays with the parameters' shape."""
         if not isinstance(state, Mapping):
             raise StrategyInvalid(f"{self.file}: the state is {type(state).__name__}: expected a dict of arrays")
         for name, array in state.items():

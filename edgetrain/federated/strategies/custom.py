@@ -53,6 +53,7 @@ def read_strategy_settings(strategy: CheckedStrategy) -> dict[str, float]:
 
 
 def _list_field_names(cls: type[Any]) -> list[str]:
+    """Return the names of a dataclass's fields; none for another class."""
     return [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
 
 

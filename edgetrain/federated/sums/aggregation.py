@@ -108,8 +108,8 @@ def open_float32(update: Update, header: Header, rules: "UpdateRules") -> Reader
 class UpdateRules:
     """Everything that an update is checked against, and how it is read.
 
-    `statistics` are the names of tensors that have their own bound, and `kept` those that clients keep to themselves, for which an update
-    has zeros.
+    `statistics` names the tensors that have their own bound, such as the moving means and variances of normalisation layers. `kept` names
+    those that clients keep to themselves, for which an update has zeros.
     """
 
     specs: Sequence[TensorSpec]
@@ -144,11 +144,14 @@ def sum_updates(
     ahead: int = 0,
     add: AddScaled = add_scaled,
 ) -> TileSum:
-    """Write the sum of the good updates to `sink`: raw little-endian int64, in the model's order, then the wholes of the statistics.
+    """Write the weighted fixed-point sum of the valid updates to `sink`. Return its weight, its examples, and who was accepted or refused.
+
+    The sum is raw little-endian int64, in the model's order. Normalisation statistics (moving means and variances) can be too large for
+    that, so they are split (`large_numbers`): their remainders are in their places, and their quotients follow at the end.
 
     If an update turns out invalid during the sum, all updates are checked in one pass, and summed again without the invalid ones:
     an update is read three times at most. With a limit of the norm that pass comes first, because a norm is only known at the end of an
-    update: two reads. The same applies if there are statistics. Which updates are refused depends only on their bytes.
+    update: two reads. The same applies if there are normalisation statistics. Which updates are refused depends only on their bytes.
 
     `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait, as with files. `add` may be a
     faster function that computes the same bits.
@@ -235,6 +238,8 @@ def _group_chunks(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]
 def _admit_updates(
     updates: Sequence[Update], rules: UpdateRules, weighting: Weighting, at_once: int
 ) -> tuple[list[_OpenedUpdate], list[UpdateRefused]]:
+    """Check the updates' headers, `at_once` at a time. Return the admitted updates, each with its weight and reader, and the refusals."""
+
     def look(update: Update) -> _OpenedUpdate:
         header = read_header(update.source, client=update.client)
         reader = rules.open_reader(update, header, rules)

@@ -1,7 +1,8 @@
-"""Moving means and variances in exact sums: they have the magnitude of the data, which exceeds the range that int64 has for weights.
+"""Exact sums of normalisation layers' moving means and variances, whose magnitude is that of the data and exceeds the weights' range.
 
-Such a number is split into a multiple of a unit, the whole, and the rest, which is in the range of weights. Both are summed in int64, and
-together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f). Partial sums have the wholes after the rests.
+Such a number is divided by the *split unit*, a power of two. The rounded quotient is its *whole*, and the remainder its *rest*, which is in
+the range of weights. Both are summed in int64, and together give the same integer as the number itself, S = sum_k rint(n_k d_k 2^f).
+Partial sums have the wholes after the rests.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -19,7 +20,7 @@ LARGEST_WHOLE: Final = 2.0**49
 
 
 def compute_split_unit(number_format: NumberFormat) -> float:
-    """Return the unit by which a moving mean or variance is split into a whole (a number of units) and a rest.
+    """Return the divisor that splits a large moving mean or variance into a quotient (its whole) and a remainder (its rest).
 
     It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point steps.
     """
@@ -27,19 +28,25 @@ def compute_split_unit(number_format: NumberFormat) -> float:
 
 
 def count_steps_per_unit(number_format: NumberFormat) -> int:
-    """Return how many fixed-point steps of 2^-f make up the unit of `compute_split_unit`."""
+    """Return the split unit in fixed-point steps of 2^-f: the factor that converts a quotient to the scale of the sums.
+
+    The split unit is the divisor by which large moving means and variances are split into a quotient and a remainder.
+    """
     return int(compute_split_unit(number_format) * 2.0**number_format.fraction_bits)
 
 
 def split_off_wholes(part: Float32, unit: float) -> Int64:
-    """Return `part` rounded to whole units, and leave the remainders in `part`. Both are exact, because `unit` is a power of two."""
+    """Return the rounded quotients `part / unit`, and leave the remainders in `part`. Both are exact, because `unit` is a power of two."""
     wholes: Float32 = np.rint(part / np.float32(unit))
     part -= wholes * np.float32(unit)
     return wholes.astype(np.int64)
 
 
 def join_rests_and_wholes(rests: Int64, wholes: Int64, number_format: NumberFormat) -> Int64 | npt.NDArray[np.float64]:
-    """Return the fixed-point sums `rests + wholes * steps per unit`: int64 if all wholes are zero, otherwise float64, rounded once."""
+    """Rejoin the summed remainders (`rests`) and quotients (`wholes`) of large numbers into fixed-point sums.
+
+    The result is `rests + wholes * steps per unit`: int64 if all quotients are zero, otherwise float64, rounded once.
+    """
     if not wholes.any():
         return rests
     steps, pairs = count_steps_per_unit(number_format), zip(rests.tolist(), wholes.tolist(), strict=True)

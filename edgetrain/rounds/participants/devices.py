@@ -72,9 +72,11 @@ class Devices(Participants):
         return select_measuring_receipts(sealed.accepted)
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
+        """Accept or refuse each update that devices and browsers have sent so far. The round stays open."""
         return collect_tickets(stores, cohort, {})
 
     def describe_absence(self, own: CollectedUpdates) -> str:
+        """Explain, for a quorum error, that too few devices came or sent an update in time; return "" if neither is the case."""
         given, silent = self.run.input, own.tickets - len(own.verdicts)
         if not own.tickets:
             turnout = "no device or browser came"
@@ -90,6 +92,7 @@ class Devices(Participants):
         )
 
     def require_quorum(self, own: CollectedUpdates, number: int) -> None:
+        """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in round `number`."""
         accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
         if accepted < wanted:
             raise QuorumNotReached(
@@ -100,7 +103,10 @@ class Devices(Participants):
     def close(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
     ) -> CollectedUpdates:
-        """Close the round's counter of updates. Receipts that arrived since `collect` still count."""
+        """Stop accepting updates from devices and browsers, and return the round's final receipts and refusals.
+
+        `first` is the earlier result of `collect`. Its receipts are not checked again, and those that arrived since then still count.
+        """
         counted = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
         return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, counted)
 

@@ -42,6 +42,7 @@ class Functions(Participants):
         return InvitationResult(available=0, is_done=True)
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
+        """Return a receipt or a refusal for each client of the cohort, also for those that sent nothing. The round stays open."""
         return self._judge_cohort(stores, cohort, request, {})
 
     def close(
@@ -55,6 +56,7 @@ class Functions(Participants):
         return self._judge_cohort(stores, cohort, request, checked)
 
     def compute_total_weight(self, weight: int) -> int | None:
+        """Return the number of all clients with uniform weighting, or else that of their examples, which is None if it was not recorded."""
         return self.run.clients if self.run.input.strategy.weighting == "uniform" else self.run.examples
 
     def _judge_cohort(

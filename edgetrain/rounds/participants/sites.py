@@ -90,9 +90,11 @@ class Sites(Participants):
         return self.run.input.device_wait_seconds
 
     def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+        """Return the round and the time limit for the sites' evaluation of the final model, which is always planned."""
         return LastEvaluation(round=rounds_done, seconds=self.run.input.device_wait_seconds)
 
     def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
+        """Return the sites' tallies and own metrics from a sealed round, or from the final evaluation if `request.is_last`."""
         terms = build_site_terms(self.run, request.round, request.work)
         if request.is_last:
             outcomes = outcomes_of(site_store(stores), terms)

@@ -63,6 +63,7 @@ class RunVerdict:
 
     @property
     def head_sha256(self) -> str | None:
+        """Return the SHA-256 of the last round's `closed.json`, or None if there is none."""
         return self.rounds[-1].closed_sha256 if self.rounds else None
 
 

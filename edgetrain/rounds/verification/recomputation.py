@@ -239,6 +239,10 @@ class Recomputation:
         return len(self._findings.found) == before, all(recorded_parts)
 
     def _compare_record(self, made: RecomputedRound, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
+        """Add a finding for each field of a round's `closed.json` that differs from the recomputed round `made`.
+
+        Updates, refusals, examples and loss are compared. It is also a finding if the record names state that the strategy does not have.
+        """
         self._compare_counts(made.tiles, closed, cohort, sealed)
         if extra := {pointer.name for pointer in closed.state} - made.state.keys():
             key = keys.closed_round(self._run.run_id, closed.round)
@@ -299,4 +303,5 @@ def _build_recomputed_tile(run: RunRecord, cohort: Cohort, summed: TileSum) -> R
 
 
 def _list_refusal_reasons(refusals: Sequence[Refusal]) -> tuple[tuple[str, str], ...]:
+    """Return the client and the error's name of each refusal, without its message."""
     return tuple((refusal.client, refusal.error) for refusal in refusals)

@@ -39,7 +39,7 @@ class ChainLink:
 
 @dataclass(frozen=True)
 class RoundRecords:
-    """A round's records, if they exist and are readable, and the statistics with which its model was measured."""
+    """A round's records, if they exist and are readable, and the normalisation statistics with which its model was measured."""
 
     link: ChainLink
     closed: ClosedRound | None
@@ -139,6 +139,7 @@ class RecordChecker:
         return whole and len(self._findings.found) == before
 
     def _check_cohort(self, run: RunRecord, cohort: Cohort, number: int, base: ModelPointer | None) -> None:
+        """Add a finding if the cohort names another run, round or number format, or a global model other than `base`, if that is known."""
         expected: dict[str, Any] = {
             "run_id": run.run_id,
             "round": number,
@@ -152,6 +153,7 @@ class RecordChecker:
                 self._findings.add("differs", key, f"{key}: {name} is {getattr(cohort, name)}: expected {value}")
 
     def _check_sealed(self, run: RunRecord, cohort: Cohort, sealed: SealedRound) -> None:
+        """Add a finding if the seal has the wrong round or tiles, and for each receipt that is repeated or does not fit the cohort."""
         key = keys.sealed_round(run.run_id, cohort.round)
         if (sealed.run_id, sealed.round) != (cohort.run_id, cohort.round):
             self._findings.add("differs", key, f"{key} is of run {sealed.run_id}, round {sealed.round}")
@@ -193,6 +195,7 @@ class RecordChecker:
                 )
 
     def _add_update_finding(self, key: str, entry: UpdateEntry, what: str) -> None:
+        """Add a finding that a client's update differs in the record `key`; `what` says how."""
         self._findings.add(
             "differs",
             key,
@@ -203,6 +206,7 @@ class RecordChecker:
 
 
 def _describe_difference(sealed: UpdateEntry, closed: UpdateEntry) -> str:
+    """Name each field of an update's entry that differs between `sealed.json` and `closed.json`, with both values."""
     return "; ".join(
         f"{name} is {getattr(sealed, name)} in sealed.json and {getattr(closed, name)} in closed.json"
         for name in _list_differing_fields(sealed, closed)

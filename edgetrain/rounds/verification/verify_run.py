@@ -109,6 +109,7 @@ class _Verification:
         return tuple(verdicts)
 
     def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
+        """Return a round's verdict: whether it was recomputed, and whether its record has the checksums that chain it to earlier ones."""
         closed = records.closed
         links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
         return RoundVerdict(
