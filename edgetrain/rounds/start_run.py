@@ -157,7 +157,7 @@ def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[
 
 
 def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
-    """Store the initial model, after the run's record: it pins the program, so a new build in the meantime changes nothing."""
+    """Store the model of round 0, unless it exists: the base version's weights, those of `initial_seed`, or the program's own."""
     key = keys.global_model(record.run_id, 0)
     if stores.runs.find(key) is None:
         base, seed = record.input.base_version, record.input.initial_seed

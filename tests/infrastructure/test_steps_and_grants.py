@@ -70,6 +70,7 @@ from edgetrain.stores.rows import TableRows
 from edgetrain.stores.run_context import site_store
 from edgetrain.stores.s3 import S3ObjectStore, S3Writer
 from edgetrain.stores.state_table import DynamoStateTable
+from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.aws import one_at_a_time
 from tests.helpers.fakes.contributions import (
     Contributors,
@@ -344,7 +345,7 @@ def measure_as_detector(watched: Watched) -> None:
     kept = watched.stores
     run = read_record(kept.runs, keys.run_record(RUN), RunRecord)
     as_detector(watched, run)
-    kept.models.put(keys.model_file("toy", 1, keys.DETECTOR_FILE), b"{}")
+    kept.models.put(keys.model_file("toy", 1, keys.DETECTOR_FILE), detector("cat"))
     with watched.calls.of("EvaluateModel"):
         program = detections()[0]
         record_detector_quality(kept, watched.sessions, program, program.spec, run, 2)

@@ -72,7 +72,7 @@ def read_images(request: Request) -> tuple[list[bytes], bool]:
 
 
 def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
-    """Return a request's body, or refuse it with status 413 and `code` if it has more than `most` bytes. At most `most` + 1 are read."""
+    """Return a request's body. Raise `Refused` with 413 and `code` if it has over `most` bytes, and with 400 if it is cut off."""
     length = request.content_length
     body = b"" if length is not None and length > most else request.stream.read(most + 1)
     if len(body) > most or (length or 0) > most:

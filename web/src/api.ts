@@ -20,7 +20,7 @@ export interface ServiceResult {
   /** Version of the model; null if the service does not return it. */
   readonly version: string | null;
   /** Id under which the service stores the image for a day; null if it does not store it. */
-  readonly pictureId: string | null;
+  readonly imageId: string | null;
 }
 
 /** A user's correction of the detections in an image, with the task and version of the model that made them. */
@@ -93,7 +93,7 @@ export class Api {
       milliseconds: performance.now() - started,
       detections: parseResponse(() => parseDetections(body)),
       version: headers.get("x-model-version"),
-      pictureId: headers.get("x-picture-id"),
+      imageId: headers.get("x-picture-id"),
     };
   }
 
@@ -103,7 +103,7 @@ export class Api {
    */
   async correct(
     { task, version, boxes }: Correction,
-    pictureId: string | null,
+    imageId: string | null,
     file: () => Promise<string>,
   ): Promise<string> {
     const send = async (picture: { readonly picture: string } | { readonly file: string }): Promise<string> => {
@@ -116,9 +116,9 @@ export class Api {
       );
       return parseResponse(() => text(fields(body, "answer")["status"], "status"));
     };
-    if (pictureId !== null) {
+    if (imageId !== null) {
       try {
-        return await send({ picture: pictureId });
+        return await send({ picture: imageId });
       } catch (error) {
         if (!(error instanceof Failure && error.facts.status === 404)) {
           throw error;
@@ -209,7 +209,11 @@ export class Api {
 
   /** Fetch a version's list of files, with download URLs that are valid for a few minutes. */
   async modelFiles(task: string, version: number): Promise<readonly ModelFile[]> {
-    const { body } = await this.call(`/models/${encodeURIComponent(task)}/${version}/download`, {}, { version_closed: "model-closed" });
+    const { body } = await this.call(
+      `/models/${encodeURIComponent(task)}/${version}/download`,
+      {},
+      { version_closed: "model-closed" },
+    );
     return parseResponse(() => list(fields(body, "answer")["files"], "files").map(parseFile));
   }
 

@@ -151,7 +151,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(detail ? `The service refused the image: ${sentence(detail)}` : "The service refused the image."),
   "input-invalid": ({ detail }) =>
     plain(detail ? `The model cannot read this: ${sentence(detail)}` : "The model cannot read this."),
-  "not-served": () => plain("This task has no live version. Choose another one, or ask an operator to promote a version."),
+  "not-served": () =>
+    plain("This task has no live version. Choose another one, or ask an operator to promote a version."),
   "version-changed": () => retry("Another version went live while the file was being answered. Try again."),
   "self-test-failed": () =>
     plain("On this device the model fails its test input, so it is not used here. The service can still answer."),

@@ -1,6 +1,6 @@
 /** Limits of the service, with the same values as in `edgetrain/limits.py` (a test compares them). */
-export const PICTURE_BYTES = 4_500_000;
-export const PICTURE_SIDE = 4_096;
+export const IMAGE_BYTES = 4_500_000;
+export const IMAGE_SIDE = 4_096;
 /** The service scales larger images down to this size before detection. */
 export const DETECTION_SIDE = 1_024;
 export const MAX_DETECTIONS = 100;

@@ -6,7 +6,7 @@
 
 import { toBase64 } from "./base64";
 import { Failure } from "./failures";
-import { DETECTION_SIDE, FILE_BYTES, PICTURE_BYTES, PICTURE_SIDE } from "./limits";
+import { DETECTION_SIDE, FILE_BYTES, IMAGE_BYTES, IMAGE_SIDE } from "./limits";
 
 /** Quality of images that the service does not scale down. Below 1, browsers store colours at half the resolution. */
 const FULL_QUALITY = 1;
@@ -24,7 +24,7 @@ export interface Purpose {
   readonly bytes: number;
   readonly exact: boolean;
 }
-const FOR_DETECTION: Purpose = { side: PICTURE_SIDE, bytes: PICTURE_BYTES, exact: false };
+const FOR_DETECTION: Purpose = { side: IMAGE_SIDE, bytes: IMAGE_BYTES, exact: false };
 
 export interface Size {
   readonly width: number;
@@ -40,7 +40,7 @@ export interface Picture extends Size {
 }
 
 /** Return the size scaled down so that no side exceeds `side`, with the same proportions, in whole pixels. */
-export function fitting({ width, height }: Size, side: number = PICTURE_SIDE): Size {
+export function fitting({ width, height }: Size, side: number = IMAGE_SIDE): Size {
   const longest = Math.max(width, height);
   if (longest <= side) {
     return { width, height };
@@ -50,7 +50,7 @@ export function fitting({ width, height }: Size, side: number = PICTURE_SIDE): S
 }
 
 /** Return the sizes and qualities to try, in this order, until the JPEG is small enough. */
-export function attempts(size: Size, side = PICTURE_SIDE): { readonly size: Size; readonly quality: number }[] {
+export function attempts(size: Size, side = IMAGE_SIDE): { readonly size: Size; readonly quality: number }[] {
   const first = fitting(size, side);
   const longest = Math.max(first.width, first.height);
   const smaller = Array.from({ length: TRIES }, (_, index) => ({
@@ -62,7 +62,7 @@ export function attempts(size: Size, side = PICTURE_SIDE): { readonly size: Size
 }
 
 /** Read an image from a file. Throws `Failure` if the file is too large, or if the browser cannot read it as an image. */
-export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promise<Picture> {
+export async function imageOfFile(file: File, purpose = FOR_DETECTION): Promise<Picture> {
   if (file.size > FILE_BYTES) {
     throw new Failure("file-too-large", { detail: `${Math.round(file.size / 1e6)} MB` });
   }
@@ -73,7 +73,7 @@ export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promis
     throw new Failure("not-a-picture", { cause: error });
   }
   try {
-    return await pictureOf(bitmap, bitmap, file.name, purpose);
+    return await imageOf(bitmap, bitmap, file.name, purpose);
   } finally {
     bitmap.close();
   }
@@ -81,7 +81,7 @@ export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promis
 
 /** Read the pixels of an image's file, scaled down as for the service. Throws `Failure`. */
 export async function pixelsOfFile(file: File): Promise<ImageData> {
-  const { blob, width, height } = await pictureOfFile(file, { side: DETECTION_SIDE, bytes: FILE_BYTES, exact: true });
+  const { blob, width, height } = await imageOfFile(file, { side: DETECTION_SIDE, bytes: FILE_BYTES, exact: true });
   const context = Object.assign(document.createElement("canvas"), { width, height }).getContext("2d");
   if (context === null) {
     throw new Failure("picture-too-large");
@@ -105,11 +105,11 @@ export async function upright(file: Blob, options: ImageBitmapOptions = {}): Pro
 }
 
 /** Take the camera's current image. */
-export function pictureOfVideo(video: HTMLVideoElement, purpose = FOR_DETECTION): Promise<Picture> {
-  return pictureOf(video, { width: video.videoWidth, height: video.videoHeight }, "camera.jpg", purpose);
+export function imageOfVideo(video: HTMLVideoElement, purpose = FOR_DETECTION): Promise<Picture> {
+  return imageOf(video, { width: video.videoWidth, height: video.videoHeight }, "camera.jpg", purpose);
 }
 
-async function pictureOf(source: CanvasImageSource, original: Size, name: string, purpose: Purpose): Promise<Picture> {
+async function imageOf(source: CanvasImageSource, original: Size, name: string, purpose: Purpose): Promise<Picture> {
   const { width, height } = original;
   const lossless =
     purpose.exact && Math.max(width, height) <= purpose.side ? [{ size: { width, height }, quality: null }] : [];

@@ -18,7 +18,7 @@ import type { Notice } from "./page/notice";
 import { Results } from "./page/results";
 import { Stage } from "./page/stage";
 import { deviceWords, scaledHint } from "./page/words";
-import { base64Of, type Picture, pictureOfFile, pictureOfVideo } from "./picture";
+import { base64Of, imageOfFile, imageOfVideo, type Picture } from "./picture";
 
 const BEFORE = "Take or choose an image.";
 
@@ -30,7 +30,7 @@ interface Result extends Pick<Subject, "labels" | "version"> {
 }
 
 export class See {
-  readonly #stage = new Stage(block("frame"), (file) => void this.#read(() => pictureOfFile(file)));
+  readonly #stage = new Stage(block("frame"), (file) => void this.#read(() => imageOfFile(file)));
   readonly #results = new Results(
     () => this.#draw(),
     (on) => void this.#switchDevice(on),
@@ -40,8 +40,8 @@ export class See {
   readonly #controls = new Controls({
     open: (id) => void this.#openCamera(id),
     close: () => this.#closeCamera(),
-    take: () => void this.#read(() => pictureOfVideo(this.#stage.video)),
-    file: (file) => void this.#read(() => pictureOfFile(file)),
+    take: () => void this.#read(() => imageOfVideo(this.#stage.video)),
+    file: (file) => void this.#read(() => imageOfFile(file)),
     detector: (task) => this.#choose(task),
   });
   readonly #camera = new Camera(this.#stage.video, () => {
@@ -152,7 +152,7 @@ export class See {
       }
       this.#camera.stop();
       this.#controls.cameraOff();
-      await this.#stage.showPicture(picture);
+      await this.#stage.showImage(picture);
       this.#picture = picture;
       this.#controls.hint = scaledHint(picture);
     } catch (error) {
@@ -302,7 +302,7 @@ export class See {
       this.notice.clear();
       this.#correcting.start({
         blob: this.#picture.blob,
-        pictureId: this.#serviceResult?.pictureId ?? null,
+        imageId: this.#serviceResult?.imageId ?? null,
         task: this.detectors.chosen,
         version: result.version,
         labels: result.labels,

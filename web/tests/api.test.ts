@@ -161,11 +161,11 @@ test("the limits equal the service's", () => {
   const python = readFileSync(new URL("../../edgetrain/limits.py", import.meta.url), "utf8");
   const of = (name: string) =>
     Number(python.match(new RegExp(`^${name}: Final = ([\\d_]+)`, "m"))?.[1]?.replaceAll("_", ""));
-  expect(limits.PICTURE_BYTES).toBe(of("PICTURE_BYTES"));
+  expect(limits.IMAGE_BYTES).toBe(of("IMAGE_BYTES"));
   expect(limits.PREDICTION_BYTES).toBe(of("PREDICTION_BYTES"));
-  expect(limits.PICTURE_SIDE).toBe(of("PICTURE_SIDE"));
+  expect(limits.IMAGE_SIDE).toBe(of("IMAGE_SIDE"));
   expect(limits.DETECTION_SIDE).toBe(of("DETECTION_SIDE"));
   expect(limits.MAX_DETECTIONS).toBe(of("MAX_DETECTIONS"));
   expect(limits.MAX_OBJECTS).toBe(of("FEEDBACK_OBJECTS"));
-  expect(limits.NAME_CHARACTERS).toBe(of("PICTURE_NAME_CHARACTERS"));
+  expect(limits.NAME_CHARACTERS).toBe(of("IMAGE_NAME_CHARACTERS"));
 });

@@ -79,7 +79,7 @@ describe("resizing equals Python's, bit for bit", () => {
     expect([...resize(onCanvas, vector.to_height, vector.to_width).values]).toEqual(vector.expected);
   });
 
-  test.each(cases<PictureCase>("pictures"))("$name as the model's input", (vector) => {
+  test.each(cases<ImageCase>("pictures"))("$name as the model's input", (vector) => {
     const values = new Uint8ClampedArray(Buffer.from(vector.rgb, "base64"));
     const seen = resize({ values, width: vector.width, height: vector.height, channels: 3 }, 300, 300);
     expect(seen.values.reduce((sum, value) => sum + value, 0)).toBe(vector.resized_sum);
@@ -150,7 +150,7 @@ interface ResizeCase {
   expected: Row;
 }
 
-interface PictureCase {
+interface ImageCase {
   name: string;
   height: number;
   width: number;

@@ -4,7 +4,7 @@ import "fake-indexeddb/auto";
 import { IDBFactory } from "fake-indexeddb";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Failure } from "../src/failures";
-import { LETTERS, type Line, PAPER, pictureOf, SIDE } from "../src/learn/drawing";
+import { imageOf, LETTERS, type Line, PAPER, SIDE } from "../src/learn/drawing";
 import { addDrawing, allDrawings, deleteAllDrawings, deleteDrawing } from "../src/learn/drawings";
 import { examplesOf, type Handwriting, handwritingOf, knownDrawings } from "../src/learn/handwriting";
 import { leafOf } from "../src/learn/leaf";
@@ -42,7 +42,7 @@ const [TOP, FOOT] = [
 const UPRIGHT: Line = [TOP, FOOT];
 
 test("a capital between the guide lines is as high as LEAF's, black and centred", () => {
-  const pixels = pictureOf([UPRIGHT]);
+  const pixels = imageOf([UPRIGHT]);
   expect(pixels).toHaveLength(SIDE * SIDE);
   const { top, bottom, left, right, darkest } = extent(pixels);
   expect(bottom - top + 1).toBe(12); // 10, and the pen's round ends
@@ -53,7 +53,7 @@ test("a capital between the guide lines is as high as LEAF's, black and centred"
 });
 
 test("an L has its foot at the bottom right: drawings are neither turned nor mirrored", () => {
-  const pixels = pictureOf([[...UPRIGHT, { x: 0.7, y: 0.86 }]]);
+  const pixels = imageOf([[...UPRIGHT, { x: 0.7, y: 0.86 }]]);
   const { top, bottom, left, right } = extent(pixels);
   const at = (row: number, column: number) => inked(pixels[row * SIDE + column]);
   expect(at(top + 1, left)).toBe(true);
@@ -62,10 +62,10 @@ test("an L has its foot at the bottom right: drawings are neither turned nor mir
 });
 
 test("a single point is a dot, and additional points on a line change nothing", () => {
-  const dot = extent(pictureOf([[{ x: 0.9, y: 0.1 }]]));
+  const dot = extent(imageOf([[{ x: 0.9, y: 0.1 }]]));
   expect([dot.top, dot.bottom, dot.left, dot.right]).toEqual([13, 14, 13, 14]);
   const between = { x: TOP.x, y: 0.5 };
-  expect(pictureOf([[TOP, between, FOOT]])).toEqual(pictureOf([UPRIGHT]));
+  expect(imageOf([[TOP, between, FOOT]])).toEqual(imageOf([UPRIGHT]));
 });
 
 test("asks once for persistent storage", async () => {
@@ -79,7 +79,7 @@ test("asks once for persistent storage", async () => {
 });
 
 test("stores drawings, oldest first, until they are deleted", async () => {
-  const pixels = pictureOf([UPRIGHT]);
+  const pixels = imageOf([UPRIGHT]);
   const first = await addDrawing("I", pixels);
   await addDrawing("l", pixels);
   await addDrawing("1", pixels);
@@ -139,7 +139,7 @@ test("uses only drawings of letters that the task knows, with the task's classes
     labels: ["1", "I"],
     x: { ...DIGITS.x, shape: [SIDE, SIDE, 1] },
   }) as Handwriting;
-  const drawings = ["I", "l", "1", "I"].map((letter, id) => ({ id, letter, pixels: pictureOf([UPRIGHT]) }));
+  const drawings = ["I", "l", "1", "I"].map((letter, id) => ({ id, letter, pixels: imageOf([UPRIGHT]) }));
   expect(knownDrawings(drawings, task, 10).map(({ id }) => id)).toEqual([0, 2, 3]);
   expect(knownDrawings(drawings, task, 2).map(({ id }) => id)).toEqual([2, 3]);
   const { x, y } = examplesOf(knownDrawings(drawings, task, 2), task);
@@ -150,7 +150,7 @@ test("uses only drawings of letters that the task knows, with the task's classes
 
 test("a letter fills the smaller images of a task", () => {
   const task = handwritingOf(DIGITS) as Handwriting;
-  const { x } = examplesOf([{ id: 1, letter: "1", pixels: pictureOf([UPRIGHT]) }], task);
+  const { x } = examplesOf([{ id: 1, letter: "1", pixels: imageOf([UPRIGHT]) }], task);
   const rows = Array.from({ length: 8 }, (_, row) => [...x.subarray(8 * row, 8 * row + 8)]);
   for (const row of rows) {
     expect(row[3]).toBeGreaterThan(0.3);

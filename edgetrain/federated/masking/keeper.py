@@ -75,7 +75,7 @@ class Keeper:
                 f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: expected "
                 "seeds for this keeper and this round"
             )
-        row = _record_question(question)
+        row = _summarize_question(question)
         if not self._answered.claim(question, row):
             raise MasksRefused(
                 f"round {question.round} of {question.run_id} was already summed for other clients: expected the same clients"
@@ -112,8 +112,8 @@ class Keeper:
         return self._opened[1]
 
 
-def _record_question(question: SumQuestion) -> AnsweredRound:
-    """Return the record of a question: its clients and seeds, the size of the summed numbers, and the noise."""
+def _summarize_question(question: SumQuestion) -> AnsweredRound:
+    """Return the number of a question's clients, and a hash of their seeds, the size of the summed numbers, and the noise."""
     fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
     fields += [] if question.noise is None else [question.noise]
     return AnsweredRound(clients=len(question.seeds), question_sha256=hashlib.sha256(repr(fields).encode()).hexdigest())

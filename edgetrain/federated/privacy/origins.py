@@ -66,7 +66,7 @@ def has_clients_classes(index: DataIndex) -> bool:
 
 
 def count_measured_clients(origins: RunOrigins | None, clients: int) -> int:
-    """Return the number of clients on whose test sets a metric with noise is wanted; 0 if the run wants no such metric."""
+    """Return how many clients measure a metric with noise: all, up to `MAX_EVALUATION_CLIENTS`, or 0 if the run has no such metric."""
     return min(clients, limits.MAX_EVALUATION_CLIENTS) if origins is not None and origins.metrics == "noise" else 0
 
 

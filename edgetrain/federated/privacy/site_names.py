@@ -33,7 +33,7 @@ def choose_signature_file(stored: bytes, offered: bytes) -> str:
 
 
 def anonymize_audience(sentences: str | None) -> str | None:
-    """Return the sentences about a version's audience without the names of sites."""
+    """Remove the names of the sites that trained a version from the sentences on who can query it (`describe_api_audience`)."""
     return sentences and NAMED.sub("was trained at sites", sentences)
 
 

@@ -1,7 +1,7 @@
 """Read a round's records, and check them against each other and against the hash chain that links the rounds."""
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -92,8 +92,8 @@ class RecordChecker:
             statistics = self._check_evaluated(run, closed, is_last=is_last)
         return RoundRecords(ChainLink(key, number, sha256), closed, cohort, sealed, statistics)
 
-    def _check_links(self, key: str, links: Iterable[tuple[ChainLink, str | None]]) -> None:
-        """Compare each link's SHA-256 with the one that the record under `key` names for it. Records of older versions name none."""
+    def _check_links(self, key: str, links: Sequence[tuple[ChainLink, str | None]]) -> None:
+        """Add a finding if the record under `key` names a wrong SHA-256 for a link, or lacks one although other records have theirs."""
         named = [sha256 is not None for _, sha256 in links]
         if not all(named) and (any(named) or self._chained):
             self._findings.add(

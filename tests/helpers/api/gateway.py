@@ -157,7 +157,7 @@ class Api:
             "GET /models/{task}/latest": partial(get_latest_model, self.catalogue),
             "GET /models/{task}/versions": partial(list_model_versions, self.catalogue),
             "GET /models/{task}/{version}/download": partial(
-                download_model, self.catalogue, self.versions, self.versions.get, lambda: NOW
+                download_model, self.catalogue, self.versions, self.federation.runs.get, lambda: NOW
             ),
             "GET /openapi.json": partial(get_openapi, "https://sign-in.example"),
         }

@@ -18,7 +18,7 @@ def api(monkeypatch) -> Api:
     """A deployment with a run of functions and one of devices."""
     made, parse = Api(), version_access.parse_record
     for run_id, devices in {"of-functions": b"", "of-devices": b"5"}.items():
-        made.versions.put(keys.run_record(run_id), devices)
+        made.federation.runs.put(keys.run_record(run_id), devices)
 
     def parse_or_fake(body, key, kind):
         return (

@@ -91,8 +91,7 @@ def test_on_all_cores_each_peer_counts_with_its_best_elapsed_time():
     }
 
 
-def test_the_page_gets_a_network_and_keeps_the_settings(tmp_path, monkeypatch):
-    monkeypatch.setattr("benchmarks.tables._commit", lambda: "0123abcd")
+def test_the_page_gets_a_network_and_keeps_the_settings(tmp_path):
     page = tmp_path / "page.md"
     page.write_text((ROOT / "benchmarks/README.md").read_text())
     untouched = pages.standing(page, "step_settings")

@@ -108,7 +108,6 @@ def test_steps_within_those_of_a_round_never_have_a_larger_epsilon(rounds: int, 
         [release(3, 0.05, 200), release(6, 0.25, 50), release(12, 1, 1)],
     ],
 )
-@pytest.mark.slow
 def test_the_tight_epsilon_is_that_of_the_distribution_of_the_losses(releases):
     """The reference rounds up, by less than a thousandth."""
     wanted = by(dp_accounting.pld.PLDAccountant(value_discretization_interval=2e-4), releases)
@@ -120,7 +119,6 @@ def test_the_tight_epsilon_is_that_of_the_distribution_of_the_losses(releases):
     )
 
 
-@pytest.mark.slow
 def test_a_nearly_discrete_loss_keeps_a_bound():
     for one in (release(0.6, 0.1, 10), release(1, 0.01, 100)):
         wanted = by(dp_accounting.pld.PLDAccountant(value_discretization_interval=1e-3), [one])

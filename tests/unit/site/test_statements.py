@@ -26,7 +26,6 @@ from tests.helpers.sites.budgets import DP_SGD, again, spent
 from tests.helpers.sites.operator import Operator, examples_of
 from tests.helpers.sites.peers import pin_all
 
-pytestmark = pytest.mark.slow
 #: Statement -> its test.
 TESTS = {
     "One kind of metrics": "test_beside_noisy_sites_an_exact_one_sends_only_two_counts",

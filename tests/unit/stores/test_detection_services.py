@@ -57,13 +57,6 @@ def test_an_image_goes_to_its_tasks_endpoint_and_rows_come_back(runtime: Any) ->
         ({"max_detections": 100}, "max_detections=100"),
     ],
 )
-def test_the_version_may_come_in_the_content_type(runtime: Any) -> None:
-    with Stubber(runtime) as stub:
-        named = {"ContentType": 'application/json; attributes="task=objects;version=12"'}
-        stub.add_response("invoke_endpoint", reply({"prediction": []}, "") | named)
-        assert detect(runtime).version == "12"
-
-
 def test_wishes_are_attributes(runtime: Any, wishes: Any, attributes: str) -> None:
     with Stubber(runtime) as stub:
         stub.add_response(
@@ -268,3 +261,10 @@ def test_a_bucket_that_refuses_is_busy(code: str) -> None:
         with pytest.raises(ServiceBusy) as raised:
             S3ImageStore(client, "data").keep("incoming/1.jpg", b"p", content_type="image/jpeg", name="")
     assert raised.value.code == "storage_unavailable"
+
+
+def test_the_version_may_come_in_the_content_type(runtime: Any) -> None:
+    with Stubber(runtime) as stub:
+        named = {"ContentType": 'application/json; attributes="task=objects;version=12"'}
+        stub.add_response("invoke_endpoint", reply({"prediction": []}, "") | named)
+        assert detect(runtime).version == "12"

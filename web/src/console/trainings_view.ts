@@ -59,7 +59,11 @@ export async function showTrainings(screen: Screen): Promise<void> {
   const older = screen.button("Show older trainings", more);
   await more();
   const about = "A central training uses all imported data on one machine. Start one with ";
-  const none = ["There are no trainings yet. If central training is not deployed, add it with ", code("npx cdk deploy EdgetrainCentral"), "."];
+  const none = [
+    "There are no trainings yet. If central training is not deployed, add it with ",
+    code("npx cdk deploy EdgetrainCentral"),
+    ".",
+  ];
   screen.show(
     make("p", { className: "lead" }, about, code("edgetrain train"), "."),
     card("All trainings", loaded.trainings.length === 0 && hint(...none), table.element, older),

@@ -13,7 +13,7 @@ import type { LabelledBox } from "./geometry";
 export interface Subject {
   readonly blob: Blob;
   /** Id under which the service stores the image for a day; null if it does not store it. */
-  readonly pictureId: string | null;
+  readonly imageId: string | null;
   readonly task: string;
   readonly version: string;
   readonly labels: readonly string[];
@@ -64,9 +64,9 @@ export class Correcting {
     this.#sending = true; // the button is not disabled, because it would lose the focus
     this.#send.ariaDisabled = "true";
     try {
-      const { pictureId, task, version } = subject;
+      const { imageId, task, version } = subject;
       const correction = { task, version, boxes: this.#editor.boxes };
-      const status = await this.api.correct(correction, pictureId, () => base64Of(subject.blob));
+      const status = await this.api.correct(correction, imageId, () => base64Of(subject.blob));
       if (subject === this.#subject) {
         this.#end(sentWords(status));
       }

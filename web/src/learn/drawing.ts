@@ -35,7 +35,7 @@ export interface Drawing {
 }
 
 /** Draw strokes as an image. The drawing is centred, as in LEAF, wherever it is on the pad. */
-export function pictureOf(lines: readonly Line[]): Uint8Array {
+export function imageOf(lines: readonly Line[]): Uint8Array {
   const middle = middleOf(lines.flat());
   const moved = (point: Point): Point => ({
     x: SIDE / 2 + (point.x - middle.x) * PAD,

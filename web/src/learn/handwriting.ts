@@ -33,10 +33,10 @@ export function handwritingOf(value: unknown): Handwriting | null {
   const [side, ...rest] = shapeOf(task["x"], "x");
   const targets = list(task["y"], "y").map((target) => shapeOf(target, "y"));
   const { background, ink } = fields(task["preprocessing"], "preprocessing");
-  const isPicture = rest.join() === `${side},1`;
+  const isImage = rest.join() === `${side},1`;
   const isLetter = targets.length === 1 && targets[0]?.length === 0;
   const isWriting = labels.length > 0 && labels.every((label) => [...label].length === 1);
-  if (side === undefined || !isPicture || !isLetter || !isWriting) {
+  if (side === undefined || !isImage || !isLetter || !isWriting) {
     return null;
   }
   if (typeof background !== "number" || typeof ink !== "number") {
@@ -74,7 +74,7 @@ export function examplesOf(drawings: readonly Drawing[], task: Handwriting): Exa
   const { side, paper, ink } = task;
   const x = new Float32Array(drawings.length * side * side);
   for (const [index, { pixels }] of drawings.entries()) {
-    const levels = side === SIDE ? pixels : fillPicture(pixels, side);
+    const levels = side === SIDE ? pixels : fillImage(pixels, side);
     const values = Float32Array.from(levels, (level) => ink + (paper - ink) * (level / PAPER));
     x.set(values, index * side * side);
   }
@@ -82,7 +82,7 @@ export function examplesOf(drawings: readonly Drawing[], task: Handwriting): Exa
 }
 
 /** Scale a drawing so that the letter fills an image of another size, as in `edgetrain/tasks/builtin/digits.py`. */
-function fillPicture(pixels: Uint8Array, side: number): Float64Array {
+function fillImage(pixels: Uint8Array, side: number): Float64Array {
   const inked = [...pixels.keys()].filter((index) => (pixels[index] as number) < 0.8 * PAPER);
   const [top, height] = extent(inked.map((index) => Math.floor(index / SIDE)));
   const [left, width] = extent(inked.map((index) => index % SIDE));

@@ -5,7 +5,7 @@ import { block, button, element, setText } from "../page/elements";
 import type { Notice } from "../page/notice";
 import { saveFile } from "../page/saving";
 import { Album } from "./album";
-import { type Drawing, LETTERS, pictureOf } from "./drawing";
+import { type Drawing, imageOf, LETTERS } from "./drawing";
 import { addDrawing, allDrawings, deleteAllDrawings, deleteDrawing } from "./drawings";
 import type { Subject } from "./guess_view";
 import type { Guess } from "./guesser";
@@ -59,7 +59,7 @@ export class Sketchbook {
   /** The image on the pad, or else the newest drawing that was saved or trained on during this visit. */
   get subject(): Subject | null {
     if (this.#pad.lines.length > 0) {
-      return { pixels: pictureOf(this.#pad.lines), saved: false };
+      return { pixels: imageOf(this.#pad.lines), saved: false };
     }
     const last = this.#used ? this.#drawings.at(-1) : undefined;
     return last === undefined ? null : { pixels: last.pixels, saved: true };
@@ -96,7 +96,7 @@ export class Sketchbook {
       return;
     }
     const letter = this.#letter.value;
-    const pixels = pictureOf(lines);
+    const pixels = imageOf(lines);
     this.#pad.clear();
     this.#used = true;
     await this.#change(() => addDrawing(letter, pixels), `Saved your ${letter}.`);

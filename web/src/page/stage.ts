@@ -55,7 +55,7 @@ export class Stage {
   }
 
   /** Show an image. Resolves when it is visible. */
-  async showPicture(picture: Picture): Promise<void> {
+  async showImage(picture: Picture): Promise<void> {
     const earlier = this.#address;
     this.#address = URL.createObjectURL(picture.blob);
     this.#image.src = this.#address;

@@ -7,7 +7,7 @@ import { Failure, failureOf } from "../failures";
 import { DETECTION_SIDE, PREDICTION_BYTES } from "../limits";
 import { make } from "../page/elements";
 import { Stage } from "../page/stage";
-import { type Picture, type Purpose, pictureOfFile, pictureOfVideo } from "../picture";
+import { imageOfFile, imageOfVideo, type Picture, type Purpose } from "../picture";
 import { hasLevels, withoutMetadata } from "../prediction/levels";
 import { chooser, type Give } from "./inputs";
 
@@ -15,7 +15,7 @@ const PURPOSE: Purpose = { side: DETECTION_SIDE, bytes: PREDICTION_BYTES, exact:
 
 /** Read an image's file. One with 16 bits of grey is not redrawn. Throws `Failure`. */
 async function readFile(file: File): Promise<Picture> {
-  const picture = await pictureOfFile(file, PURPOSE);
+  const picture = await imageOfFile(file, PURPOSE);
   if (!(await hasLevels(file))) {
     return picture;
   }
@@ -25,7 +25,7 @@ async function readFile(file: File): Promise<Picture> {
 }
 
 /** `cleared` is called when the image is no longer shown. */
-export function pictureInput(screen: Screen, give: Give, cleared: () => void): { element: HTMLElement; stage: Stage } {
+export function imageInput(screen: Screen, give: Give, cleared: () => void): { element: HTMLElement; stage: Stage } {
   const frame = make(
     "div",
     { className: "frame" },
@@ -67,7 +67,7 @@ export function pictureInput(screen: Screen, give: Give, cleared: () => void): {
       if (own === turn) {
         camera.stop();
         showButtons();
-        await stage.showPicture(picture);
+        await stage.showImage(picture);
         give({ file: picture.name, read: async () => picture.blob, refused: problem.show });
       }
     };
@@ -84,7 +84,7 @@ export function pictureInput(screen: Screen, give: Give, cleared: () => void): {
 
   shoot.addEventListener("click", () => {
     if (camera.running) {
-      use(() => pictureOfVideo(stage.video, PURPOSE));
+      use(() => imageOfVideo(stage.video, PURPOSE));
     } else {
       open().catch((error: unknown) => close(failureOf(error)));
     }

@@ -17,7 +17,7 @@ import { manyAnswers, oneAnswer, summary } from "./answer_view";
 import type { Ask, Input, Outcome } from "./asking";
 import { arraysInput, type Given, Problem, rowsInput } from "./inputs";
 import { type OnDevice, startOnDevice } from "./on_device";
-import { pictureInput } from "./picture_input";
+import { imageInput } from "./picture_input";
 import type { ServedTask } from "./responses";
 import { curlCommand } from "./samples";
 import { askService, servedTask, servedTasks } from "./service";
@@ -89,7 +89,7 @@ class Trial {
       this.#refresh();
     };
     this.element = make("div", { className: "trial" });
-    const picture = task.takes === "pictures" ? pictureInput(screen, give, () => give(null)) : null;
+    const picture = task.takes === "pictures" ? imageInput(screen, give, () => give(null)) : null;
     this.#stage = picture?.stage ?? null;
     const input =
       picture?.element ?? (task.takes === "rows" ? rowsInput : arraysInput)(task, give, () => this.#refresh());

@@ -3,7 +3,7 @@
 import { decode, encode } from "fast-png";
 import { windowsOf } from "../detection/resize";
 import { inputFailure } from "../failures";
-import { PICTURE_SIDE } from "../limits";
+import { IMAGE_SIDE } from "../limits";
 
 /** The bytes that show a PNG's size and kind. */
 const HEADER_BYTES = 26;
@@ -22,8 +22,8 @@ export async function withoutMetadata(
   bytes: number,
 ): Promise<Blob> {
   const refusal = (why: string) => inputFailure(`this image has 16 bits, and ${why}: use edgetrain predict`);
-  if (Math.max(size.width, size.height) > PICTURE_SIDE) {
-    throw refusal(`more than ${PICTURE_SIDE} pixels on a side`);
+  if (Math.max(size.width, size.height) > IMAGE_SIDE) {
+    throw refusal(`more than ${IMAGE_SIDE} pixels on a side`);
   }
   const written = new Uint8Array(await file.arrayBuffer());
   if (TURNED.test(exifOf(written))) {
