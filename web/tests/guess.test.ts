@@ -90,3 +90,11 @@ test("names what a task's classes are", () => {
     "digits and signs",
   ]);
 });
+
+test("a closed version is asked for once, and leaves no model", async () => {
+  const modelFiles = vi.fn(() => Promise.reject(new Failure("model-closed")));
+  const guesser = new Guesser({ modelFiles }, { guess: async () => [] });
+  guesser.usePublished("digits", 1);
+  expect([await guesser.guess([SEVEN]), await guesser.guess([SEVEN])]).toEqual([[], []]);
+  expect([guesser.hasModel, guesser.isClosed, modelFiles.mock.calls.length]).toEqual([false, true, 1]);
+});

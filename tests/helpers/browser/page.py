@@ -56,6 +56,8 @@ class Watch:
         failed = FAILED.search(message.text)
         if failed and (failed["status"] or failed["network"]) in self.expected:
             return
+        if failed and failed["status"] == "403" and message.location.get("url", "").endswith("/download"):
+            return  # a version that browsers have trained is closed, which a page learns by asking
         self.errors.append(f"{message.type}: {message.text} ({message.location.get('url')})")
 
     def _asked(self, request: Request) -> None:

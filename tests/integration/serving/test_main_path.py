@@ -22,7 +22,7 @@ TRIES = 12
 def deployment(cloud) -> Deployment:
     if cloud.federation.outputs.shared_endpoint is None:
         pytest.skip("the deployment has no endpoints")
-    made = Deployment(cloud.connection, SILENT)
+    made = Deployment(lambda: cloud.connection, SILENT)
     made.setup()
     return made
 

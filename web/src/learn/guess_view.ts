@@ -61,6 +61,8 @@ export class GuessView {
     const [guess] = await this.guesser.guess([subject]);
     if (guess !== undefined) {
       this.#show(guess, guessWords(guess, subject.saved));
+    } else {
+      this.#outdated = true; // the model has turned out to be closed
     }
   }
 

@@ -46,12 +46,16 @@ export class Guesser {
     private readonly worker: Pick<Trainer, "guess">,
   ) {}
 
+  /** True if the published version is closed for downloads, so that there is no model before this browser's first round. */
+  isClosed = false;
+
   get hasModel(): boolean {
     return this.#held !== null;
   }
 
   /** Use a task's published version, which is downloaded for the first guess. With null there is no model. */
   usePublished(task: string, version: number | null): void {
+    this.isClosed = false;
     this.#held = version === null ? null : { source: { version }, load: () => this.#download(task, version) };
   }
 
@@ -73,7 +77,18 @@ export class Guesser {
     if (held === null || drawings.length === 0) {
       return [];
     }
-    const models = held.task === undefined ? await held.load() : null;
+    let models: Models | null;
+    try {
+      models = held.task === undefined ? await held.load() : null;
+    } catch (error) {
+      if (!(error instanceof Failure && error.kind === "model-closed")) {
+        throw error;
+      }
+      if (this.#held === held) {
+        [this.#held, this.isClosed] = [null, true];
+      }
+      return [];
+    }
     const task = held.task ?? handwritingIn((models as Models).spec);
     const unlabelled = drawings.map(({ pixels }) => ({ id: 0, letter: "", pixels }));
     delete held.task; // a worker that fails is stopped, and loses its models

@@ -56,7 +56,8 @@ export class Learn {
     this.#guess = new GuessView(
       this.#guesser,
       () => this.#sketchbook.subject,
-      () => this.#noModel,
+      () =>
+        this.#guesser.isClosed ? "No model is open for download. It guesses after your first round." : this.#noModel,
     );
     this.#sketchbook = new Sketchbook(notice, (moved) => void this.#guess.refresh(moved));
     this.#contributions = new Contributions(api, () => browserName(localStorage));

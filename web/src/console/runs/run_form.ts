@@ -92,7 +92,7 @@ export class RunForm {
         field("Differential privacy", this.#privacy),
         field("Epsilon", this.#epsilon, "For all rounds. Smaller protects more."),
         field("Clip norm", this.#clipNorm, "Longer updates or gradients are scaled down."),
-        tick("Secure aggregation: the service reads only the sum of the updates", this.#masked),
+        tick("Secure aggregation, so that the service reads only the sum of the updates", this.#masked),
       ),
       ...(this.#carried === null ? [] : [this.#carried.element]),
     ];
