@@ -37,7 +37,7 @@ import numpy as np
 import real_handler
 from edgetrain.rounds import train_client as step
 
-buffers = step.weights.buffers
+buffers = step.weights.encode_as_buffers
 
 
 def lie(tensors, metadata):
@@ -46,7 +46,7 @@ def lie(tensors, metadata):
     return buffers(tensors, metadata)
 
 
-step.weights.buffers = lie
+step.weights.encode_as_buffers = lie
 handler = real_handler.handler
 """
 #: States whose functions cache the training program, its description, or the index of the data.

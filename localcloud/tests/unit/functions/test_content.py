@@ -27,7 +27,7 @@ def zip_of(*entries: Entry) -> bytes:
         for name, content, mode in entries:
             info = zipfile.ZipInfo(name)
             info.compress_type = zipfile.ZIP_DEFLATED
-            info.external_attr = mode << 16
+            info.external_attr = mode << 16 | 0x20  # with no attribute at all, zipfile would write 600
             archive.writestr(info, content)
     return buffer.getvalue()
 
