@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import torch
-from opacus.accountants import RDPAccountant
+from opacus.accountants import PRVAccountant, RDPAccountant
 
 import edgetrain
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
@@ -68,9 +68,11 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         (file := Path(folder, "engine.py")).write_text(EXAMPLE.read_text() + ENGINE)
         once, again = (simulated(file, 1).weights for _ in range(2))
+    tight = PRVAccountant()
+    tight.history = accountant.history
     found = {
         "epsilon": example.run.rounds[-1].example_epsilon,
-        "epsilon_of_opacus": accountant.get_epsilon(1e-5),
+        "epsilon_of_opacus": tight.get_epsilon(1e-5),
         "accuracy": example.history["accuracy"][-1],
         "same_in_two_runs": [name for name in once if np.array_equal(once[name], again[name])],
     }

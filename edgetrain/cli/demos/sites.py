@@ -123,9 +123,10 @@ def demonstrate(out: Path) -> "SitesDemoDocument":
             denied = _denials(connection, folder, buckets[0], say)
         with steps.step("Read each site's own log") as say:
             logs = {name: _log_with_comparison(site, say) for name, site in sites.items()}
+            # The operator knows only the rounded sizes that the policies declare.
+            trained = {name: site.check().tasks[0].examples or 0 for name, site in sites.items()}
     shutil.rmtree(folder, ignore_errors=True)
     console.note("The demo's cloud is stopped.\n")
-    trained = {update.client: update.num_examples for update in run.rounds[-1].updates}
     found = {
         name: DemoSite(
             account=PLACES[name][0],

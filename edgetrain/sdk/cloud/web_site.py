@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain.deployment.places import application_dir
 from edgetrain.deployment.web_bundle import web_bundle
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.outputs import ENDPOINT, endpoints_of, not_deployed, read_outputs
+from edgetrain.sdk.cloud.outputs import endpoints_of, not_deployed, read_outputs
 from edgetrain.sdk.documents import PublishedDocument
 from edgetrain.stores.s3 import delete_objects
 from edgetrain.tasks.builtin.objects import TASK as FIRST_TASK
@@ -77,9 +77,8 @@ class Site:
             NotDeployed: an output is missing.
         """
         # The first task is the web app's default: prefer the one with the pretrained model.
-        tasks = sorted(endpoints_of(flat), key=lambda task: (task != FIRST_TASK, task))
-        missing = [name for name in NEEDED if name not in flat] + ([] if tasks else [f"...{ENDPOINT}"])
-        if missing:
+        tasks = sorted(endpoints_of(flat), key=lambda task: (task != FIRST_TASK, task)) or [FIRST_TASK]
+        if missing := [name for name in NEEDED if name not in flat]:
             raise not_deployed("the web site is", missing, connection)
         sign_in = {"url": flat["SignInUrl"], "clientId": flat["WebClientId"], "scopes": list(SCOPES)}
         return cls(

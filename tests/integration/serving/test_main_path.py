@@ -44,7 +44,7 @@ def test_the_web_app_is_served_and_the_first_detector_finds_a_cat(deployment, ap
     assert "<title>" in requests.get(api.outputs.needed("web_url"), timeout=60).text
     reply = post(api, "/detections?task=objects", photograph("chelsea"), "image/jpeg")
     labels = api.request("GET", "/labels/objects").json()["labels"]
-    assert labels[reply.json()["prediction"][0][0]] == "cat"
+    assert labels[reply.json()[0]["prediction"][0][0]].lower() == "cat"
 
 
 @pytest.mark.account("The README's path: rounds, a promotion and a prediction")

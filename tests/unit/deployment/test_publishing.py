@@ -161,12 +161,10 @@ def test_a_folder_without_a_page(tmp_path):
         read_bundle(tmp_path, {})
 
 
-@pytest.mark.parametrize(
-    "missing", ["WebUrl", "WebBucket", "DistributionId", "SignInUrl", "WebClientId", "ObjectsEndpoint"]
-)
+@pytest.mark.parametrize("missing", ["WebUrl", "WebBucket", "DistributionId", "SignInUrl", "WebClientId"])
 def test_a_site_that_is_not_all_deployed(missing):
     flat = {name: value for name, value in FLAT.items() if name != missing}
-    with pytest.raises(NotDeployed, match=missing if missing != "ObjectsEndpoint" else "Endpoint"):
+    with pytest.raises(NotDeployed, match=missing):
         Site.of(flat)
 
 
@@ -194,3 +192,8 @@ def test_a_file_that_cannot_be_deleted_is_named(publisher, web, tmp_path, monkey
     with pytest.raises(ClientError, match=r"AccessDenied.*icon\.svg"):
         publish(publisher, bundle(tmp_path, **{"icon.svg": None, "index.html": "<html>3</html>"}))
     assert web.ask("/").body == b"<html>3</html>"
+
+
+def test_a_deployment_without_endpoints_has_a_site():
+    flat = {name: value for name, value in FLAT.items() if not name.endswith("Endpoint")}
+    assert Site.of(flat).config["tasks"] == ["objects"]

@@ -19,7 +19,7 @@ from stacks.settings import (
     read_project_context,
 )
 
-ASKED = re.compile(r'(?:try_get_context\(|\bvalue\(\s*)"(\w+)"|(?:SETTING: Final = )"(\w+)"')
+ASKED = re.compile(r'(?:try_get_context\(|\bread_setting\(\s*)"(\w+)"|(?:SETTING: Final = )"(\w+)"')
 
 
 def test_every_setting_that_a_stack_reads_is_known() -> None:
