@@ -37,7 +37,12 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def run_in(folder: Path, *words: str | Path) -> str:
-    own = {"CUDA_VISIBLE_DEVICES": "", "OMP_NUM_THREADS": "1", "MLFLOW_DISABLE_TELEMETRY": "true"}
+    own = {
+        "CUDA_VISIBLE_DEVICES": "",
+        "OMP_NUM_THREADS": "1",
+        "MLFLOW_DISABLE_TELEMETRY": "true",
+        "PYTHONPATH": str(ROOT),
+    }
     environment = (
         os.environ | own | {"EDGETRAIN_DATA_DIR": str(folder / "cloud"), "EDGETRAIN_DEVICE_DIR": str(folder / "device")}
     )
@@ -96,4 +101,5 @@ def test_detr_learns_and_its_export_answers_as_it_does(python: Path, tmp_path: P
     words = ("--task", "detr.py", "--yolo", "coins", "--clients", "2", "--rounds", "4", "--out", "run")
     run_in(tmp_path, python, "-m", "edgetrain", "simulate", *words)
     assert float([*csv.DictReader((tmp_path / "run/history.csv").read_text().splitlines())][-1]["ap50"]) > 0.3
-    assert edgetrain.predict(tmp_path / "run", next((tmp_path / "coins").rglob("*.jpg"))).objects[0]
+    found = edgetrain.predict(tmp_path / "run", sorted((tmp_path / "coins").rglob("*.jpg"))[:8]).objects
+    assert sum(map(bool, found)) >= 4
