@@ -52,6 +52,7 @@ CHANGES: dict[str, dict[str, Any]] = {
     "AWS::SageMaker::Endpoint": {},
     "AWS::SageMaker::EndpointConfig": {},
     "AWS::SageMaker::Model": {},
+    "AWS::SSM::Parameter": {"Description": "changed"},
     "AWS::StepFunctions::StateMachine": {"TracingConfiguration": {"Enabled": False}},
 }
 #: Any change of these types replaces the resource.

@@ -218,7 +218,7 @@ def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: P
     assert Catalogue(store).interface("toy", 1).labels == TWO
 
     registry = Registry(store, None, tmp_path)
-    pool = load_pool(registry, 1, registry.published("toy", 1))
+    pool = load_pool(registry, 1, registry.read_version("toy", 1))
     (served,) = pool.run([lambda predictor: predictor.predict(X)], deadline=1e9)
     assert models.download("toy", tmp_path / "out").files == models.show("toy").files == whole.files
     on_device = OwnModel(tmp_path / "out", "toy").predict(X)[1]
