@@ -62,10 +62,13 @@ def initial_weights():
 
 def train(weights, data, batches, learning_rate=0.001, dropout=0.0):
     net, losses = network(weights, dropout).requires_grad_(False), []
-    parameters = [*net.layer4.requires_grad_().parameters(), *net.fc.requires_grad_().parameters()]
+    groups = [  # the classifier is new, so it learns faster
+        {"params": net.layer4.requires_grad_().parameters()},
+        {"params": net.fc.requires_grad_().parameters(), "lr": 10 * learning_rate},
+    ]
     for block in (net.bn1, net.layer1, net.layer2, net.layer3):
         block.eval()  # so that their statistics stay frozen, too
-    optimizer = torch.optim.Adam(parameters, lr=learning_rate)
+    optimizer = torch.optim.Adam(groups, lr=learning_rate)
     for images, targets in DataLoader(data, batch_sampler=batches):
         loss = torch.nn.functional.cross_entropy(net(images), targets)
         optimizer.zero_grad()
