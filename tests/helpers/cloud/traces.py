@@ -23,6 +23,10 @@ from edgetrain.sdk.cloud.connection import Connection
 IMAGE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")
 BASE64 = re.compile(rb"[A-Za-z0-9+/_-]{64,}")
 NUMBER = re.compile(rb"(?<![\w.+/-])\d{1,4}(?:\.\d+)?(?![\w.+/-])")
+WORD = re.compile(rb"\w+")
+ESCAPED_SPACE = re.compile(rb"\\+[nrt]")
+#: The most words between two numbers of one box: `</xmin><ymin>` in Pascal VOC, or a field's name and its type in DynamoDB.
+MAX_WORDS_BETWEEN = 2
 #: Bytes that identify a piece of an image or a box.
 PIECE = 16
 #: The largest mean difference of two thumbnails of one image, in steps of 255.
@@ -106,7 +110,7 @@ class Traces:
         if b"\0" not in body:
             if self._names.search(body):
                 yield "name"
-            if _has_box([float(number) for number in NUMBER.findall(body.replace(b"\\n", b" "))], boxes):
+            if _has_box(_list_neighbouring_fours(body), boxes):
                 yield "box"
 
 
@@ -121,16 +125,33 @@ def _among(wanted: np.ndarray, words: np.ndarray) -> np.ndarray:
     return words[np.searchsorted(words, wanted)] == wanted
 
 
-def _has_box(numbers: Sequence[float], boxes: np.ndarray) -> bool:
-    """Return whether four numbers in a row are a box's, in any order, to three digits. `boxes` is sorted by its last column."""
-    if len(numbers) < 4:
+def _list_neighbouring_fours(text: bytes) -> list[list[float]]:
+    """Return every four numbers in a row that stand together, with only punctuation and the names of fields between them.
+
+    Numbers that lie further apart belong to different things, such as a date and a length in headers, and equal some box by chance.
+    """
+    text = ESCAPED_SPACE.sub(b" ", text)
+    fours, row, end = [], [], 0
+    for number in NUMBER.finditer(text):
+        if len(WORD.findall(text, end, number.start())) > MAX_WORDS_BETWEEN:
+            row = []
+        row, end = [*row[-3:], float(number[0])], number.end()
+        if len(row) == 4:
+            fours.append(row)
+    return fours
+
+
+def _has_box(fours: Sequence[Sequence[float]], boxes: np.ndarray) -> bool:
+    """Return whether any of the `fours` is a box, in any order, to three digits. `boxes` is sorted by its last column."""
+    if not fours:
         return False
-    fours = np.unique(np.sort(np.lib.stride_tricks.sliding_window_view(numbers, 4)), axis=0)
-    margins = np.where(fours[:, -1] > 1, 0.06, 0.0006)
-    firsts, ends = (np.searchsorted(boxes[:, -1], fours[:, -1] + sign * margins) for sign in (-1, 1))
+    ordered = np.unique(np.sort(fours), axis=0)
+    # A box with a number above 1 is in pixels, and any other in shares of the image.
+    margins = np.where(boxes[:, -1] > 1, 0.06, 0.0006)
+    firsts, ends = (np.searchsorted(boxes[:, -1], ordered[:, -1] + sign * margins.max()) for sign in (-1, 1))
     return any(
-        (np.abs(boxes[first:end] - four).max(1) < margin).any()
-        for four, margin, first, end in zip(fours, margins, firsts, ends, strict=True)
+        (np.abs(boxes[first:end] - four).max(1) < margins[first:end]).any()
+        for four, first, end in zip(ordered, firsts, ends, strict=True)
         if first < end
     )
 
