@@ -40,14 +40,9 @@ class Inference:
     shared: Endpoint | None = None
 
     @property
-    def all(self) -> list[Endpoint]:
-        """The tasks' own endpoints, and then the shared one."""
-        return [*self.endpoints.values(), *([] if self.shared is None else [self.shared])]
-
-    @property
     def arns(self) -> tuple[str, ...]:
         """The ARNs of all endpoints."""
-        return tuple(endpoint.arn for endpoint in self.all)
+        return tuple(endpoint.arn for endpoint in (*self.endpoints.values(), self.shared) if endpoint is not None)
 
     def make_environment(self, stack: Stack) -> dict[str, str]:
         """Return the variables that name the endpoints for a function of this stack."""

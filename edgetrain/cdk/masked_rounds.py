@@ -1,4 +1,4 @@
-"""What a run's functions need for secure aggregation: access to the mask keeper, and storage for the sums of masks that it returns."""
+"""For secure aggregation, let a run's functions call the mask keeper, and store the sums of masks that it returns."""
 
 from collections.abc import Mapping
 from typing import Final

@@ -18,7 +18,7 @@ Side = Annotated[int, Field(ge=1, le=limits.IMAGE_SIDE)]
 
 
 class ImageFit(Contract):
-    """How an image is brought to a model's size."""
+    """The method that resizes an image to a model's input size."""
 
     resize: Side | None = optional(
         "The shorter side is scaled to this, and the centre is cut out. Default: the image is stretched."

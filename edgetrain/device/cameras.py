@@ -76,17 +76,17 @@ class Camera(Source):
             if is_last:  # a damaged frame may be followed by an intact one
                 self._changed.wait_for(self._has_outcome, STALL_SECONDS)
             self._changed.wait_for(lambda: self._has_outcome() or self._problems, None if is_last else LOOK_SECONDS)
-            image, self._decoded = self._decoded, None
+            frame, self._decoded = self._decoded, None
             problems = [self._problems.popleft() for _ in range(len(self._problems))]
             self.has_ended, began = self._is_drained, self._clock()
-            if image is not None:
+            if frame is not None:
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
         if self._failure is not None:
             raise self._failure
         yield from problems
-        if image is not None:
-            yield image
+        if frame is not None:
+            yield frame
             self._answering_seconds = self._clock() - began
 
     def close(self) -> None:
@@ -153,15 +153,15 @@ class Camera(Source):
     # --- the decoding thread
 
     def _decode_all(self) -> None:
-        while (image := self._take_newest()) is not None and self._interface is not None:
+        while (frame := self._take_newest()) is not None and self._interface is not None:
             began = self._clock()
             try:
-                image.image.example(self._interface)
+                frame.image.example(self._interface)
             except PictureInvalid as error:
                 self._report(f"{self._name}: a frame was skipped: {error}")
                 continue
             with self._changed:
-                self._decoded, self._decoding_seconds = image, self._clock() - began
+                self._decoded, self._decoding_seconds = frame, self._clock() - began
                 self._changed.notify_all()
         with self._changed:
             self._is_drained = True
@@ -172,12 +172,12 @@ class Camera(Source):
         with self._changed:
             if not self._wait_until(self._due_at):
                 return None
-            image, self._newest = self._newest, None
+            frame, self._newest = self._newest, None
             now = self._clock()
             # A small delay is made up for, so that the rate is the one asked for.
             self._allowed_at = (self._allowed_at if now - self._allowed_at < self._period else now) + self._period
             self._changed.notify_all()
-            return image
+            return frame
 
     def _due_at(self) -> float:
         if self._decoded is not None:

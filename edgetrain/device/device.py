@@ -197,7 +197,8 @@ class Device:
         try:
             self._api.report(report)
         except ApiRefused as error:
-            if error.code != "upgrade_needed":  # then the report is stored, and the device goes on with what it runs
+            # With this code the API has stored the report, and the device keeps its version.
+            if error.code != "upgrade_needed":
                 raise
             self._say(str(error))
         self._reported, self._reported_at = news, self._clock()

@@ -41,9 +41,8 @@ class Doubts:
         wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score))
         # A box never suppresses one with a higher score, so these are the detections that `least` gives.
         found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())
-        return replace(wider, detections=found, values=compute_best_scores(found, len(wider.labels))), _below(
-            self.score, wider
-        )
+        values = compute_best_scores(found, len(wider.labels))
+        return replace(wider, detections=found, values=values), _below(self.score, wider)
 
 
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:

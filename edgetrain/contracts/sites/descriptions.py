@@ -54,7 +54,7 @@ class SiteColumns(Contract):
 
     @property
     def can_tally(self) -> bool:
-        """Whether the site has anything to count. One with too few rows refuses a tally, so it is not asked for one."""
+        """True if the site has a column that is not empty. A site with too few rows has none, and would refuse a tally."""
         return any(column.kind != "empty" for column in self.columns)
 
     @model_validator(mode="after")

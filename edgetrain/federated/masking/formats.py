@@ -31,7 +31,7 @@ def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: 
 
 
 def count_elements(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
-    """Return the number of integers in a masked update: one for each parameter, and two for each in the tensors named in `statistics`.
+    """Return the number of integers in a masked update. A parameter takes one, or two if `statistics` names its tensor.
 
     Those are the moving means and variances of normalisation layers. They can be too large for one fixed-point integer, so each is split
     into two (`edgetrain.federated.sums.large_numbers`).

@@ -12,22 +12,25 @@ release of the task's column statistics (means and deviations).
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import lru_cache
-from math import ceil, sqrt
+from math import ceil
 from typing import Any, Final
 
 from edgetrain.contracts import PrivacyLoss, RunInput, RunShare, Uses
 from edgetrain.errors import ExtraMissing
-from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise, compute_gaussian_epsilon
+from edgetrain.federated.privacy.gaussian import (
+    MAX_USEFUL_EPSILON,
+    bisect_noise,
+    calibrate_gaussian_noise,
+    compute_gaussian_epsilon,
+)
 from edgetrain.support.installation import install_command
 
 #: Integer orders. Fractional orders cost more time than they gain, because the PLD is tighter there anyway.
 RDP_ORDERS: Final = (*range(2, 64), 80, 96, 128, 192, 256, 512, 1024)
 #: Discretisation of the privacy loss. A finer one changes epsilon in the third decimal at most, and takes ten times as long.
 PLD_STEP: Final = 1e-3
-#: A larger epsilon protects nobody, so it is not computed more precisely.
-MAX_USEFUL_EPSILON: Final = 100.0
 #: Bounds of the search for a noise multiplier, and its relative precision.
 MIN_NOISE, MAX_NOISE = 0.3, 1000.0
 PRECISION: Final = 1.005
@@ -132,11 +135,11 @@ def _calibrate_share(share: RunShare, epsilon: float, delta: float) -> RunShare:
         raise ValueError(
             f"epsilon is {epsilon:g}: {share.rounds} rounds cannot reach it, even with noise of {MAX_NOISE:g} times the clip norm"
         )
-    high = _bisect_noise(suffices_by_rdp, MIN_NOISE, MAX_NOISE)
+    high = bisect_noise(suffices_by_rdp, MIN_NOISE, MAX_NOISE, PRECISION)
     low = max(MIN_NOISE, high / SEARCH_FACTOR)
     while low > MIN_NOISE and suffices(low):
         low, high = max(MIN_NOISE, low / SEARCH_FACTOR), low
-    return with_noise(ceil(_bisect_noise(suffices, low, high) * 1e4) / 1e4).runs[0]
+    return with_noise(ceil(bisect_noise(suffices, low, high, PRECISION) * 1e4) / 1e4).runs[0]
 
 
 def _count_sampled_rounds(uses: Uses) -> tuple[GaussianRounds, ...]:
@@ -176,14 +179,6 @@ def _compute_cohort_epsilon(rounds: tuple[GaussianRounds, ...], delta: float) ->
         drawn = losses.from_gaussian_mechanism(noise, value_discretization_interval=step)
         total = total.compose(drawn.compute_mixture(nothing, probability).self_compose(count))
     return min(unsampled, float(total.get_epsilon_for_delta(delta)))
-
-
-def _bisect_noise(is_enough: Callable[[float], bool], low: float, high: float) -> float:
-    """Return nearly the smallest noise multiplier that is enough. `high` must be enough."""
-    while high / low > PRECISION:
-        middle = sqrt(low * high)
-        low, high = (low, middle) if is_enough(middle) else (middle, high)
-    return high
 
 
 @lru_cache(maxsize=256)

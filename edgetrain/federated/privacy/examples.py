@@ -11,13 +11,13 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from functools import lru_cache
-from math import ceil, fsum, log, log1p, sqrt
+from functools import lru_cache, partial
+from math import ceil, fsum, log, log1p
 from typing import Final
 
 from edgetrain.contracts import MAX_EXAMPLE_NOISE, MIN_EXAMPLE_NOISE, ExamplePrivacy
 from edgetrain.federated.privacy.fourier_accountant import StepCounts, tighten_epsilon
-from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
+from edgetrain.federated.privacy.gaussian import MAX_USEFUL_EPSILON, bisect_noise, compute_gaussian_epsilon
 from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
 
 #: Kinds of steps, each with their number.
@@ -30,8 +30,6 @@ PRECISION: Final = 1.001
 ROUNDING: Final = 1e-6
 #: Far below any delta in use.
 MIN_DELTA: Final = 1e-30
-#: A larger epsilon protects nobody, so it is not tightened.
-MAX_TIGHTENED: Final = 100.0
 #: The tight accountant needs at most this factor less noise than the Renyi accountant, as far as the search goes.
 MAX_GAIN: Final = 1.5
 
@@ -54,7 +52,7 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
     """Return the tight epsilon of one example after these releases. It is never above `compute_rdp_epsilon`, and raises as that does."""
     releases = [*releases]
     bound, steps = compute_rdp_epsilon(releases, delta), _count_steps(releases)
-    if not 0 < bound <= MAX_TIGHTENED:
+    if not 0 < bound <= MAX_USEFUL_EPSILON:
         return bound
     if all(rate == 1 for _, rate in steps):
         return min(bound, compute_gaussian_epsilon(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
@@ -78,10 +76,7 @@ def calibrate_example_noise(
         return accountant([*earlier, (step, steps)], delta) <= epsilon
 
     def bisect(accountant: Accountant, low: float, high: float) -> float:
-        while high / low > PRECISION:
-            middle = sqrt(low * high)
-            low, high = (low, middle) if is_enough(accountant, middle) else (middle, high)
-        return ceil(high * 1e4) / 1e4
+        return ceil(bisect_noise(partial(is_enough, accountant), low, high, PRECISION) * 1e4) / 1e4
 
     if not is_enough(compute_rdp_epsilon, MAX_EXAMPLE_NOISE):
         raise ValueError(

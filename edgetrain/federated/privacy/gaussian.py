@@ -12,6 +12,8 @@ from typing import Final
 
 #: Halvings of an interval, after which its ends are neighbouring floats.
 BISECTION_STEPS: Final = 64
+#: A larger epsilon protects nobody, so the accountants do not tighten it.
+MAX_USEFUL_EPSILON: Final = 100.0
 
 
 def compute_gaussian_epsilon(cost: float, delta: float) -> float:
@@ -24,6 +26,14 @@ def compute_gaussian_epsilon(cost: float, delta: float) -> float:
 def calibrate_gaussian_noise(epsilon: float, delta: float) -> float:
     """Return the smallest noise multiplier with which one release stays within `epsilon`."""
     return _find_minimum(lambda noise: _compute_delta(noise**-2, epsilon) <= delta)
+
+
+def bisect_noise(is_enough: Callable[[float], bool], low: float, high: float, precision: float) -> float:
+    """Return a noise multiplier that is enough, within the factor `precision` of the smallest one from `low` on. `high` must be enough."""
+    while high / low > precision:
+        middle = sqrt(low * high)
+        low, high = (low, middle) if is_enough(middle) else (middle, high)
+    return high
 
 
 def _compute_delta(cost: float, epsilon: float) -> float:

@@ -187,9 +187,8 @@ class SageMakerEndpoints:
             reply = self._client.invoke_endpoint(
                 EndpointName=name, Body=body, ContentType=f'{media_type}; attributes="{joined}"', Accept=JSON, **custom
             )
-            named = reply.get("CustomAttributes") or reply.get("ContentType", "").partition('attributes="')[2].rstrip(
-                '"'
-            )
+            repeated = reply.get("ContentType", "").partition('attributes="')[2].rstrip('"')
+            named = reply.get("CustomAttributes") or repeated
             return EndpointReply(reply["Body"].read(), _version(named))
         except ReadTimeoutError as error:
             raise ServiceBusy("the endpoint did not respond in time", code="too_slow", retry_after=LATER) from error
