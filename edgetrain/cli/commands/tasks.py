@@ -168,7 +168,7 @@ def new(
     sites or on devices. Existing files are not overwritten.
     """
     from edgetrain.sdk.documents import NewTaskDocument
-    from edgetrain.tasks.files.new_task import write_task
+    from edgetrain.tasks.files.new_task import note_hidden_module, write_task
 
     source, for_tables = None, any(option is not None for option in (label_column, bounds, categories, missing))
     if images and (full or for_tables):
@@ -191,6 +191,7 @@ def new(
             )
         )
     file = write_task(name, out, full=full, source=source)
+    note_hidden_module(file, console.note)
     document = NewTaskDocument(task=name, file=str(file))
     if as_json:
         console.emit(document)

@@ -198,10 +198,12 @@ class Sites:
         """
         from edgetrain.sdk.session import typed_task
         from edgetrain.sdk.sites.tasks import file_for, write_task
+        from edgetrain.tasks.files.new_task import note_hidden_module
 
         file = file_for(typed_task(task))
         for reason in write_task(description, file, label_column, learn):
             self._session.reporter.note(reason)
+        note_hidden_module(file, self._session.reporter.note)
         return file
 
     def write_public_task(
@@ -231,11 +233,12 @@ class Sites:
         from edgetrain.sdk.session import typed_task
         from edgetrain.sdk.sites.tasks import file_for
         from edgetrain.sdk.tasks.from_bounds import source_from_bounds
-        from edgetrain.tasks.files.new_task import write_new
+        from edgetrain.tasks.files.new_task import note_hidden_module, write_new
 
         gaps = missing if isinstance(missing, str) else [*missing]
         options = DataOptions(
             label_column=label_column, classes=classes, bounds=bounds, categories=categories, missing=gaps
         )
         write_new(file := file_for(typed_task(task)), source_from_bounds(options))
+        note_hidden_module(file, self._session.reporter.note)
         return file

@@ -39,7 +39,7 @@ def task_for(
     from edgetrain.datasets.tabular.survey import survey_tables
     from edgetrain.sdk.data.public_values import classes_of, public_values_of
     from edgetrain.sdk.data.sources import existing_folder, public_files_of, tables_of
-    from edgetrain.tasks.files.new_task import write_new
+    from edgetrain.tasks.files.new_task import note_hidden_module, write_new
     from edgetrain.tasks.registry import find_task, new_file
 
     kind, public = "csv" if frames else options.source(), public_values_of(options)
@@ -80,6 +80,7 @@ def task_for(
         for reason in reasons:
             reporter.note(f"- {reason}")
         reporter.note(f"\n{source}")
+        note_hidden_module(file, reporter.note)
         yield find_task(path, reporter.note)
     except BaseException:
         file.unlink(missing_ok=True)

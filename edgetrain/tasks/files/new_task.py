@@ -1,5 +1,9 @@
 """Write the starter file for a user's own task."""
 
+import site
+import sys
+from collections.abc import Callable
+from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import Final
 
@@ -59,6 +63,15 @@ def write_task(name: str, out: Path | None = None, *, full: bool = False, source
         text = text.replace("\nlabels =", f'\nname = "{name}"\nlabels =', 1)
     write_new(file, text)
     return file
+
+
+def note_hidden_module(file: Path, note: Callable[[str], None]) -> None:
+    """Call `note` with a warning if the file has the name of a module, which scripts in its folder could then no longer import."""
+    if file.stem in sys.stdlib_module_names or PathFinder.find_spec(file.stem, site.getsitepackages()):
+        note(
+            f"{file} hides the module {file.stem} from Python scripts and notebooks in its folder: "
+            "move it to a folder without them, or write the task again with another name."
+        )
 
 
 def write_new(file: Path, text: str) -> None:

@@ -68,3 +68,9 @@ def test_a_task_of_ones_own_in_the_home_folder(edgetrain_, monkeypatch, tmp_path
     monkeypatch.setenv("HOME", str(tmp_path))
     assert edgetrain_("tasks", "new", "porch", "--out=~/porch.py").code == 0
     assert edgetrain_("tasks", "show", "~/porch.py", "--json").document["name"] == "porch"
+
+
+@pytest.mark.parametrize(("name", "hides"), [("signal", True), ("numpy", True), ("porch", False)])
+def test_a_new_task_file_that_hides_a_module_is_pointed_out(edgetrain_, tmp_path, name, hides):
+    outcome = edgetrain_("tasks", "new", name, "--out", str(tmp_path / f"{name}.py"))
+    assert (outcome.code, f"hides the module {name}" in outcome.stderr) == (0, hides)
