@@ -22,6 +22,8 @@ NEXT_STEP: Final = "NextStep"
 SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
 #: The id of the endpoint for all tasks without their own. An endpoint's id begins its logical ids and outputs: `SharedEndpoint`.
 SHARED_ENDPOINT: Final = "Shared"
+#: The remedy for a deployment without endpoints.
+DEPLOY_ENDPOINTS: Final = "run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`"
 #: Ids that the endpoints' stack uses otherwise, or that the CDK leaves out of logical ids.
 TAKEN_IDS: Final = (SHARED_ENDPOINT, "Image", "Default", "Resource")
 

@@ -159,6 +159,11 @@ class Stores:
         """Return whether the deployment lets the API sign roll-outs."""
         return self.variable("API_ROLLOUTS") == "yes"
 
+    @property
+    def has_endpoints(self) -> bool:
+        """Return whether the deployment has endpoints. If it has any, it has the shared one."""
+        return "SHARED_ENDPOINT" in self.environment
+
     def _bucket(self, variable: str) -> S3ObjectStore:
         bucket = self.variable(variable)
         return S3ObjectStore(self.client("s3"), bucket)

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
 from edgetrain.checks.run_options import RunOptions
+from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import DataNotFound, NotDeployed, UsageError
 from edgetrain.sdk.cloud.web import Web
 from edgetrain.sdk.feedback.public import Feedback
@@ -343,6 +344,8 @@ class Deployment:
         check_reachable(session, complete, require_enrolled=require_enrolled)
         for sentence in (*notes_on_unused(Draft(wanted.parsed, "deployment")), *site_needs(federation, complete)):
             session.reporter.note(sentence)
+        if wanted.parsed.promote and not federation.outputs.has_endpoint(complete["task"]):
+            session.reporter.note(f"No endpoint will answer with the promoted version until you {DEPLOY_ENDPOINTS}.")
         if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
             note_model(federation, complete["task"], session.reporter.note)
         return Run(session, start_or_resume(federation, complete), wanted.task)
@@ -544,11 +547,8 @@ class Deployment:
         return predict_at_endpoint(self._session.federation.models, self._session.endpoints, name, data)
 
     def _check_endpoint(self, task: str) -> None:
-        outputs = self._session.federation.outputs
-        if task not in outputs.endpoints and outputs.shared_endpoint is None:
-            raise NotDeployed(
-                f"task {task!r} has no endpoint in this cloud: run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`"
-            )
+        if not self._session.federation.outputs.has_endpoint(task):
+            raise NotDeployed(f"task {task!r} has no endpoint in this cloud: {DEPLOY_ENDPOINTS}")
 
     def _first_metric(self, task: object) -> str | None:
         known = self._session.imported.get(task) if isinstance(task, str) else None

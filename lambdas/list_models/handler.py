@@ -8,5 +8,12 @@ from edgetrain.lambda_entry.stores import Stores
 
 stores = Stores()
 handler = serve_route(
-    partial(list_models, stores.catalogue, stores.first_versions, stores.devices, can_roll_out=stores.can_roll_out)
+    partial(
+        list_models,
+        stores.catalogue,
+        stores.first_versions,
+        stores.devices,
+        can_roll_out=stores.can_roll_out,
+        has_endpoints=stores.has_endpoints,
+    )
 )

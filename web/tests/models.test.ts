@@ -24,7 +24,7 @@ const MODEL: Model = {
   versions: 3,
   newest: 3,
   is_detector: true,
-  endpoint: { version: 1, is_changing: false },
+  endpoint: { version: 1, is_changing: false, is_deployed: true },
   rollout: ROLLOUT,
 };
 const RUNNING = { id: "p/1", task: "objects", version: 2, status: "RUNNING", error: null, warning: null } as const;
@@ -82,6 +82,14 @@ test.each<[Partial<Rollout>, string[], string]>([
   const model = { ...MODEL, rollout: { ...ROLLOUT, ...changed } };
   expect([1, 2, 3].map((version) => usesOf(model, version).join())).toEqual(uses);
   expect(modelFigures(model).at(-1)?.slice(1).join(": ")).toBe(devices);
+});
+
+test.each([
+  [true, "answers requests"],
+  [false, "no endpoint is deployed"],
+])("says whether the live version answers: %s", (isDeployed, words) => {
+  const endpoint = { version: 1, is_changing: false, is_deployed: isDeployed };
+  expect(modelFigures({ ...MODEL, endpoint })[1]).toEqual(["live", "version 1", words]);
 });
 
 test("describes a version's metrics and origin", () => {

@@ -17,6 +17,7 @@ def list_models(
     request: Request,
     *,
     can_roll_out: bool,
+    has_endpoints: bool,
 ) -> Response:
     """Return all of them. `first_versions` is as in `Catalogue.labelled`.
 
@@ -33,7 +34,9 @@ def list_models(
                 versions=len(versions),
                 newest=versions[0],
                 is_detector=is_detector(catalogue.manifest(task, versions[0])),
-                endpoint=ServedVersion(version=catalogue.live(task, first_versions), is_changing=False),
+                endpoint=ServedVersion(
+                    version=catalogue.live(task, first_versions), is_changing=False, is_deployed=has_endpoints
+                ),
                 rollout=None if rollout is None else RolloutDocument.of(rollout),
             )
         )

@@ -16,6 +16,7 @@ class ServedVersion(Contract):
 
     version: int | None = Field(description="The version that it serves; null if it waits for one.")
     is_changing: bool = Field(description="Always false: a promotion no longer replaces containers.")
+    is_deployed: bool = Field(description="False in a deployment without endpoints: nothing answers with the version.")
 
 
 class ModelEntry(Contract):

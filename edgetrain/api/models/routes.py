@@ -135,7 +135,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED), lists=(patterns.MODELS,)),
                 state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)),),
             ),
-            variables=(MODELS, STATE_TABLE, "FIRST_VERSIONS", "API_ROLLOUTS"),
+            variables=(MODELS, STATE_TABLE, "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
         ),
     ),
     "StartPromotion": ApiRoute(

@@ -112,7 +112,10 @@ def train(
     max_seconds: Annotated[
         int | None,
         typer.Option(
-            min=60, help="Stop the job after this many seconds.", show_default="4 hours", rich_help_panel=WHERE
+            min=60,
+            help="End the training within this many seconds, and keep its best epoch.",
+            show_default="4 hours",
+            rich_help_panel=WHERE,
         ),
     ] = None,
     local: Annotated[

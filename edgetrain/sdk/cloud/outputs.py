@@ -94,6 +94,10 @@ class Outputs:
             fields["memory"] = FunctionMemory(int(flat["ClientMemorySize"]), int(flat["ServerMemorySize"]))
         return cls(**fields, endpoints=endpoints_of(flat))
 
+    def has_endpoint(self, task: str) -> bool:
+        """Return whether the task has its own endpoint, or the shared one exists."""
+        return task in self.endpoints or self.shared_endpoint is not None
+
     def needed(self, name: str) -> str:
         """Return the value of an optional field.
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
 from edgetrain.contracts.trainers import without_keras
+from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.text.paths import from_home
 
@@ -226,8 +227,7 @@ class Models:
             )
         if outputs.shared_endpoint is None:
             raise NotDeployed(
-                f"task {manifest.task!r} has no endpoint: run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`, "
-                "or call the construct's add_serving"
+                f"task {manifest.task!r} has no endpoint: {DEPLOY_ENDPOINTS}, or call the construct's add_serving"
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
         live = find_live(models, manifest, read_served_pointer(models, manifest.task))

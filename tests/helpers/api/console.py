@@ -64,7 +64,7 @@ class Console:
         self.world = Federation(self.stores)
         self.catalogue, self.costs = Catalogue(self.stores.models), RunCosts(self.stores, self.world.clock)
         self.changes = ChangeStore(TableRows(self.cloud.table, "table"))
-        self.signs, self.waiting = True, MemoryTasks()
+        self.signs, self.has_endpoints, self.waiting = True, True, MemoryTasks()
         if stores is None:
             put_data(self.stores, clients=10)
             put_program(self.stores)
@@ -86,7 +86,14 @@ class Console:
             "ListTrainings": partial(list_trainings, Trainings(stores.runs, self.executions.describe)),
             "PlanRun": partial(plan_run, context, partial(estimate, stores, PLATFORM), lack),
             "GetPlanOptions": partial(get_plan_options, stores, self.sites),
-            "ListModels": partial(list_models, catalogue, {"objects": 1}, cloud.devices, can_roll_out=self.signs),
+            "ListModels": partial(
+                list_models,
+                catalogue,
+                {"objects": 1},
+                cloud.devices,
+                can_roll_out=self.signs,
+                has_endpoints=self.has_endpoints,
+            ),
             "StartPromotion": partial(start_promotion, catalogue, endpoints, "shared", self.executions, cloud.clock),
             "GetPromotion": partial(get_promotion, self.executions),
             "RollOutModel": partial(roll_out_model, rollouts, catalogue),

@@ -60,7 +60,7 @@ def test_the_list_has_each_task_with_what_runs(console: Console) -> None:
         "versions": 1,
         "newest": 1,
         "is_detector": False,
-        "endpoint": {"version": None, "is_changing": False},
+        "endpoint": {"version": None, "is_changing": False, "is_deployed": True},
         "rollout": None,
     }
     assert entry(console) == {
@@ -68,9 +68,14 @@ def test_the_list_has_each_task_with_what_runs(console: Console) -> None:
         "versions": 2,
         "newest": 2,
         "is_detector": True,
-        "endpoint": {"version": 1, "is_changing": False},
+        "endpoint": {"version": 1, "is_changing": False, "is_deployed": True},
         "rollout": None,
     }
+
+
+def test_the_list_says_that_a_deployment_has_no_endpoints(console: Console) -> None:
+    console.has_endpoints = False
+    assert entry(console)["endpoint"] == {"version": 1, "is_changing": False, "is_deployed": False}
 
 
 @pytest.mark.parametrize(

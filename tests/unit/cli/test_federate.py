@@ -1,6 +1,7 @@
 """`edgetrain federate`: start a run and follow it."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -74,6 +75,15 @@ def test_an_option_for_devices_is_named_in_a_run_without_them(edgetrain_, succee
     outcome = edgetrain_("federate", "--task", "digits", "--device-wait", "60")
     assert (outcome.code, only_input(succeeding)["device_wait_seconds"]) == (0, 60)
     assert "device_wait_seconds (--device-wait) has no effect" in outcome.stderr
+
+
+@pytest.mark.parametrize("shared", [None, "shared"])
+def test_promote_says_if_no_endpoint_will_answer(edgetrain_, succeeding, monkeypatch, shared):
+    deployed = replace(succeeding, outputs=replace(succeeding.outputs, shared_endpoint=shared))
+    monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _connection: deployed)
+    outcome = edgetrain_("federate", "--task", "digits", "--promote")
+    assert (outcome.code, only_input(succeeding)["promote"]) == (0, True)
+    assert ("No endpoint will answer" in outcome.stderr) == (shared is None)
 
 
 def test_every_option_reaches_its_field(edgetrain_, succeeding):

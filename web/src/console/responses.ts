@@ -154,6 +154,7 @@ export type Versions = Read<typeof Versions>;
 export const ServedVersion = record({
   version: optional(number),
   is_changing: flag,
+  is_deployed: flag,
 });
 export type ServedVersion = Read<typeof ServedVersion>;
 

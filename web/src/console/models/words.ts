@@ -10,8 +10,8 @@ import type { Model, Rollout, Version } from "./models";
 export function modelFigures({ newest, versions, endpoint, rollout }: Model): readonly Figure[] {
   const all: Figure[] = [["newest", versionWords(newest), `of ${counted(versions, "version")}`]];
   if (endpoint !== null) {
-    const { version } = endpoint;
-    all.push(["live", versionWords(version), version === null ? "nothing is promoted" : "answers requests"]);
+    const use = endpoint.version === null ? "nothing is promoted" : "answers requests";
+    all.push(["live", versionWords(endpoint.version), endpoint.is_deployed ? use : "no endpoint is deployed"]);
   }
   if (rollout !== null) {
     all.push([
