@@ -116,6 +116,15 @@ def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
     return _start(access, wanted, document, after=row.execution_arn)
 
 
+def find_starting_run(access: RunAccess, run_id: str) -> StartedRun | None:
+    """Return a run whose first execution is in progress, also if it has not stored anything yet; otherwise None."""
+    execution = access.executions.named(run_id)
+    if execution is None or execution.status != "RUNNING":
+        return None
+    given = _input_of(execution, run_id)
+    return StartedRun(run_id, execution.arn) if given is not None and given.run_id == run_id else None
+
+
 def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str | None) -> StartedRun:
     """Start the next execution of the run, or return the one that another caller has started meanwhile."""
     run_id = str(wanted.run_id)

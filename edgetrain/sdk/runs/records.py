@@ -40,7 +40,7 @@ from edgetrain.stores.run_history import (
     read_run_record,
     settled,
 )
-from edgetrain.stores.starting import StartedRun
+from edgetrain.stores.starting import StartedRun, find_starting_run
 
 
 def stop_run(federation: Federation, run_id: str) -> bool:
@@ -102,7 +102,7 @@ def state_of(federation: Federation, run_id: str) -> RunState:
 
 
 def find_run(federation: Federation, run_id: str) -> StartedRun:
-    """Return a run with its latest execution. A run whose start was interrupted has a record, but no row yet.
+    """Return a run with its latest execution. One whose start was interrupted has no row yet, and one that is starting no record either.
 
     Raises:
         RunNotFound: the run does not exist.
@@ -113,6 +113,8 @@ def find_run(federation: Federation, run_id: str) -> StartedRun:
         )
         if found is not None:
             return StartedRun(run_id, found.execution_arn)
+        if (starting := find_starting_run(federation, run_id)) is not None:
+            return starting
     raise not_found(run_id)
 
 

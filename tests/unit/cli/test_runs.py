@@ -1,5 +1,7 @@
 """`edgetrain runs`."""
 
+import itertools
+
 import numpy as np
 import pytest
 
@@ -89,6 +91,24 @@ def test_follow_to_the_end(edgetrain_, federation, going):
     assert outcome.code == 0
     assert "round 1/10: 3 trained" in outcome.stdout
     assert "model digits version 1" in outcome.stdout
+
+
+def test_follow_a_run_that_has_stored_nothing_yet(edgetrain_, federation):
+    arn = federation.executions.start("fresh", '{"task": "digits"}')
+    looks = itertools.count()
+
+    def look():
+        if next(looks) == 2:
+            play(federation, arn, {"task": "digits", "rounds": 2})
+
+    federation.executions.on_look = look
+    outcome = edgetrain_("runs", "follow", "fresh")
+    assert (outcome.code, "model digits version 1" in outcome.stdout) == (0, True), outcome.stderr
+
+
+def test_the_name_of_another_runs_execution_is_no_run(edgetrain_, federation):
+    federation.executions.start("fresh", '{"task": "digits", "run_id": "other"}')
+    assert "there is no run 'fresh'" in edgetrain_("runs", "follow", "fresh").stderr
 
 
 def test_follow_json_is_one_document_at_the_end(edgetrain_, played):
