@@ -206,7 +206,7 @@ export class RunForm {
     const { tunable } = this.#chosen;
     this.#tunable = new Map();
     const fields = tunable.map(({ name, allowed, default: usual }) => {
-      const control = make("input", { placeholder: `${usual} (default)` });
+      const control = make("input", { type: "text", placeholder: `${usual} (default)` });
       this.#tunable.set(name, control);
       return field(name, control, `Enter ${allowed}.`);
     });

@@ -1,0 +1,37 @@
+"""An administrator changes a trainer's own settings in the form for a new run."""
+
+from contextlib import ExitStack, chdir
+from pathlib import Path
+
+import numpy as np
+import pytest
+from playwright.sync_api import expect
+
+from edgetrain.sdk.deployment import Deployment
+from edgetrain.sdk.reporter import SILENT
+from tests.helpers.browser.runs_page import RunsPage
+from tests.helpers.browser.site import Open, Site
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.fakes.trainer_files import TUNABLE
+from tests.helpers.sites.serving import join_with_trainer, while_serving
+
+pytestmark = pytest.mark.slow
+
+
+def test_settings_from_the_form_reach_a_sites_trainer(site: Site, see: Open, cloud: Cloud, tmp_path: Path) -> None:
+    operator = Deployment(lambda: cloud.connection, SILENT)
+    with chdir(tmp_path), ExitStack() as leaving:
+        Path("tuned.py").write_text(TUNABLE)
+        owners = []
+        for name in ("tuning-north", "tuning-south"):
+            (data := Path(name, "data")).mkdir(parents=True)
+            np.savez(data / "rows.npz", x=np.linspace(0, 1, 200)[:, None], y=np.arange(200) % 2)
+            owners.append(join_with_trainer(operator, cloud.data_dir, name, "tuned.py"))
+            leaving.callback(operator.sites.remove, name)
+        page = RunsPage(see(person=site.admin).page)
+        page.fill(Task="tuned", Rounds=1, step="1.5")
+        expect(page.page.get_by_label("way", exact=True)).to_have_attribute("placeholder", "up (default)")
+        expect(page.estimate).to_contain_text("a number from 0.0 to 1.0")
+        page.fill(Task="tuned", Rounds=1, step="0.5", times=3, way="down")
+        result = while_serving(owners, operator.run(page.start()).wait)
+    assert result.weights["bias"].item() == pytest.approx(-1.5, abs=1e-3)
