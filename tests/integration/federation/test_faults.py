@@ -209,3 +209,16 @@ def _versions(player: Player, prefix: str) -> list[tuple[str, str]]:
         Bucket=player.federation.outputs.runs_bucket, Prefix=prefix
     )
     return [(version["Key"], version["VersionId"]) for page in pages for version in page.get("Versions", [])]
+
+
+@pytest.mark.slow
+def test_a_step_that_hangs_ends_with_lambdas_error_before_its_states_limit(player: Player, once: Once) -> None:
+    """The run is recorded as failed, with the cause that the runbook names, and can be resumed."""
+    player.data(clients=2, seed=6)
+    given = {"run_id": "hangs", "rounds": 1, "clients_per_round": 2}
+    with player.faulty("SelectClients", once("import time; time.sleep(600)")):
+        ended = player.play(**given)
+    state = state_of(player.federation, "hangs")
+    assert (ended.status, state.status, state.error) == ("FAILED", "FAILED", "Sandbox.Timedout")
+    assert "Task timed out" in (ended.cause or "")
+    assert player.play(**given).status == "SUCCEEDED"

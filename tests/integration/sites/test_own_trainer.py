@@ -7,15 +7,18 @@ import sys
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 from sklearn.datasets import load_digits
 from sklearn.metrics import f1_score
 
 from edgetrain import limits
+from edgetrain.errors import QuorumNotReached
 from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.sites.owner import new_site, open_site
+from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.session import Cloud
 from tests.helpers.fakes.reading import MEAN
@@ -31,6 +34,13 @@ X, Y = load_digits().data / 16, load_digits().target
 WITH_PREDICT = """del evaluate
 metrics = ["accuracy", "f1"]
 predict = lambda weights, x: classifier(weights).predict_proba(x)
+"""
+PAUSING = """import time
+tunable, fit = {"pause": (0, 5)}, train
+def train(weights, x, y, seed, batches, pause=0):
+    for _ in batches:
+        time.sleep(pause)
+    return fit(weights, x, y, seed)
 """
 FROZEN = """frozen, first, fit = ["kept"], initial_weights, train
 initial_weights = lambda: first() | {"kept": np.arange(3)}
@@ -168,3 +178,38 @@ def test_a_sites_job_and_a_server_read_their_own_files_with_masks(cloud: Cloud, 
     assert result.weights["mean"] == pytest.approx(mean, rel=1e-5)
     loss = (10 * (2 - mean) ** 2 + tested * (4 - mean) ** 2) / (10 + tested)
     assert result.history["loss"][-1] == pytest.approx(loss, rel=1e-4)
+
+
+def test_a_sites_job_reads_parquet_and_ends_by_itself_when_the_round_is_over(cloud: Cloud, tmp_path: Path) -> None:
+    """SageMaker's limit is later than the round's deadline, so the job has time to tell its owner why it gave up."""
+    operator, account, name = Deployment(lambda: cloud.connection, SILENT), "131334345759", "parquet-job"
+    (trainer := tmp_path / "pausing.py").write_text(FILE.read_text() + PAUSING)
+    owner = start_account(cloud.data_dir, account, region="us-east-1")
+    owner.client("s3").create_bucket(Bucket=name)
+    table = pd.DataFrame(X, columns=[f"pixel{number}" for number in range(64)]).assign(label=Y)
+    owner.client("s3").put_object(Bucket=name, Key="d/digits.parquet", Body=table.to_parquet())
+    file = tmp_path / name / "site.toml"
+    new_site(operator.sites.invite(name, task=trainer, account=account), f"s3://{name}/d/", file, progress=False)
+    policy = (
+        file.read_text().replace("# trainers", 'order = "seed"\ntrainers').replace("min_sites = 2", "min_sites = 1")
+    )
+    job = 'instance_type = "ml.m5.large"\nrequirements = ["scikit-learn", "pyarrow"]\n'
+    file.write_text(job + policy.replace("mask_keeper =", "# mask_keeper ="))
+    site = open_site(file, data_dir=cloud.data_dir, progress=False)
+    site.deploy()
+    site.join()
+
+    result = operator.federate(trainer, rounds=1, sites=[name]).wait()
+    assert result.history["accuracy"][-1] > 0.85
+
+    late = operator.federate(trainer, rounds=1, sites=[name], device_wait_seconds=30, set={"pause": 5})
+    with pytest.raises(QuorumNotReached, match="UpdateLate"):
+        late.wait()
+
+    def notes() -> str:
+        about = (one for one in site.log().entries if one.record.about and one.record.about.run_id == late.run_id)
+        return " ".join(note for entry in about for note in entry.notes)
+
+    eventually(lambda: "ask for a longer --device-wait" in notes(), "the owner's log has the cause", 120)
+    jobs = owner.client("sagemaker").list_training_jobs(SortOrder="Descending")["TrainingJobSummaries"]
+    assert jobs[0]["TrainingJobStatus"] == "Completed"
