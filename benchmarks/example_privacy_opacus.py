@@ -69,7 +69,7 @@ def main() -> None:
             target_delta=work["delta"],
             sample_rate=work["sampling_rate"],
             steps=work["steps"] * work["rounds"],
-            accountant="rdp",
+            accountant="prv",
             epsilon_tolerance=epsilon / 1000,
         )
         began = time.process_time()
