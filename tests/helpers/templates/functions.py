@@ -95,7 +95,12 @@ ROUTES = {
     ),
     "ListModels": (
         False,
-        {**FLEET, "FIRST_VERSIONS": '{"objects": 1, "detection": null}', "API_ROLLOUTS": "yes"},
+        {
+            **FLEET,
+            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
+            "API_ROLLOUTS": "yes",
+            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
+        },
     ),
     "StartPromotion": (
         False,
