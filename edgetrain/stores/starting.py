@@ -118,11 +118,17 @@ def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
 
 def find_starting_run(access: RunAccess, run_id: str) -> StartedRun | None:
     """Return a run whose first execution is in progress, also if it has not stored anything yet; otherwise None."""
-    execution = access.executions.named(run_id)
+    running = _find_running_execution(access, run_id, name=run_id)
+    return None if running is None else StartedRun(run_id, running[0])
+
+
+def _find_running_execution(access: RunAccess, run_id: str, *, name: str) -> tuple[str, RunInput] | None:
+    """Return the ARN and the input of the execution `name`, if it is in progress and belongs to this run."""
+    execution = access.executions.named(name)
     if execution is None or execution.status != "RUNNING":
         return None
-    given = _input_of(execution, run_id)
-    return StartedRun(run_id, execution.arn) if given is not None and given.run_id == run_id else None
+    given = _input_of(execution, name)
+    return (execution.arn, given) if given is not None and given.run_id == run_id else None
 
 
 def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str | None) -> StartedRun:
@@ -133,13 +139,12 @@ def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str | N
         arn = access.executions.start(name, document)
         if arn is not None:
             return StartedRun(run_id, arn)
-        running = access.executions.named(name)
-        running_input = None if running is None or running.status != "RUNNING" else _input_of(running, name)
-        if running is not None and running_input is not None and running_input.run_id == run_id:
+        if (running := _find_running_execution(access, run_id, name=name)) is not None:
+            arn, running_input = running
             record = find_record(access.runs, keys.run_record(run_id), RunRecord)
             fitted = (None, None) if record is None else (record.clients, record.defaults)
             check_same(f"run {run_id!r}", running_input.fitted_to(*fitted), wanted.fitted_to(*fitted))
-            return StartedRun(run_id, running.arn, "attached")
+            return StartedRun(run_id, arn, "attached")
     raise AssertionError("counting has no end")
 
 
