@@ -468,7 +468,7 @@ class HubUnavailable(PackageMissing):
 
 
 class BuildFailed(PermanentError):
-    """The application's npm packages could not be installed, or the web app could not be built. The message has npm's last lines."""
+    """A build lacks one of its source files, or npm could not install the application's packages or build the web app."""
 
 
 class ApiRefused(UsageError):

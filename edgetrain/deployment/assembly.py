@@ -7,35 +7,25 @@ import platform
 import shutil
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable, Mapping
 from importlib import metadata
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
+from edgetrain.deployment import artifacts
 from edgetrain.deployment.files import CHECKOUT
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.deployment.node import node_environment
-from edgetrain.deployment.packaging.layers import CODE_PACKAGES
+from edgetrain.deployment.packaging.archive import digest
 from edgetrain.deployment.places import is_application
-from edgetrain.deployment.sources import sources
+from edgetrain.deployment.sources import ENGINES, read_files, root_of
 from edgetrain.errors import DeploymentFailed, ExtraMissing, UsageError
 from edgetrain.support.installation import install_command
 from edgetrain.support.locks import locked
+from edgetrain.support.whole_files import create_folder
 from localcloud.deployment import MANIFEST
 
-#: Sources of the assembly: the application, and the parts of `edgetrain` for its constructs, layers and images.
-SOURCES: Final = (
-    *("app.py", "cdk.json", "package-lock.json", "stacks/**/*.py", "lambdas/**/*.py", "requirements/layer-*"),
-    *("training_jobs/**/*.py", "training_jobs/Dockerfile", "requirements/serve.lock", "requirements/train*.lock"),
-    *("requirements/site.lock", "edgetrain/*.py"),
-    *(f"edgetrain/{package}/**/*.py" for package in (*CODE_PACKAGES, "cdk", "tasks")),
-    *("edgetrain/deployment/*.py", "edgetrain/deployment/packaging/*.py"),
-    *("LICENSE", "edgetrain/tasks/builtin/objects.jpg", "edgetrain/tasks/letters.safetensors"),
-    # The engine in C: the layer has the installed library, or one that is built from the sources.
-    *("edgetrain/runtime/native/source/*.[ch]", "edgetrain/runtime/native/libraries/engine-*"),
-)
 #: Packages that affect the templates.
 PACKAGES: Final = ("aws-cdk-lib", "constructs", "cdk-nag")
 CONTEXT: Final = {"target": "host"}
@@ -62,6 +52,7 @@ def assembly(
     Raises:
         NodeMissing: the synthesis needs Node.js, which is not installed.
         ExtraMissing: the synthesis needs the CDK, which is not installed.
+        BuildFailed: the application lacks one of its files.
         DeploymentFailed: the synthesis failed.
         UsageError: `project` has no application.
     """
@@ -78,22 +69,11 @@ def assembly(
     with locked(project / "cdk.json"):
         if not (folder / MANIFEST).is_file():
             settings = {"CDK_CONTEXT_JSON": json.dumps({**(context or {}), **CONTEXT})}
-            _add(project, folder, environment | settings, progress)
+            shutil.rmtree(folder, ignore_errors=True)  # what an interrupted removal has left
+            with create_folder(folder) as unfinished:
+                _synthesise(project, unfinished, environment | settings, progress)
             _prune(folder.parent, folder, kept)
     return folder
-
-
-def _add(project: Path, folder: Path, environment: dict[str, str], progress: Progress) -> None:
-    """Synthesise an assembly, and add it to the cache as `folder` once it is complete."""
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".new-") as scratch:
-        made = Path(scratch, "assembly")
-        _synthesise(project, made, environment, progress)
-        try:
-            made.rename(folder)
-        except OSError:
-            if not (folder / MANIFEST).is_file():  # otherwise another process has created it
-                raise
 
 
 def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = None) -> str:
@@ -107,10 +87,11 @@ def source_hash(project: Path = CHECKOUT, context: Mapping[str, str] | None = No
     total = hashlib.sha256(repr(made_for).encode())
     for package in PACKAGES:
         total.update(f"{package} {_version(package)}\n".encode())
-    for name, path in (sources(project, SOURCES) | named).items():
-        for part in (name.encode(), path.read_bytes()):
-            total.update(len(part).to_bytes(8, "big"))
-            total.update(part)
+    files = read_files(project, artifacts.ASSEMBLY)
+    engines = {f"{ENGINES}/{path.name}": path for path in root_of(project, ENGINES).glob(f"{ENGINES}/engine-*")}
+    for name, path in (engines | named).items():
+        files[name] = path.read_bytes()
+    total.update(digest(files).encode())
     return total.hexdigest()
 
 

@@ -6,14 +6,14 @@ import os
 import shlex
 import shutil
 import sys
-import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment.files import application_files
+from edgetrain.deployment.sources import read_application
 from edgetrain.errors import UsageError
 from edgetrain.support.user_cache import cache_folder, writable_folder
+from edgetrain.support.whole_files import create_folder, write_files
 
 SETTINGS: Final = "cdk.json"
 #: Lists a copy's files with their SHA-256, in the format of `sha256sum --check`.
@@ -30,12 +30,13 @@ def cached_application() -> Path:
     Raises:
         UsageError: the cache cannot be written.
     """
-    files = application_files()
+    files = read_application()
     sums = _sums(files)
     try:
         folder = writable_folder("application") / _sum(sums.encode())[:16]
         if not folder.is_dir():
-            _write_whole(files, sums, folder)
+            with create_folder(folder) as unfinished:
+                _write(files, sums, unfinished)
         os.utime(folder)
     except OSError as error:
         raise UsageError(
@@ -44,19 +45,6 @@ def cached_application() -> Path:
         ) from error
     _prune(folder)
     return folder
-
-
-def _write_whole(files: Mapping[str, bytes], sums: str, folder: Path) -> None:
-    """Write the folder completely or not at all. If two processes write at once, the first wins; both have the same files."""
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".new-") as scratch:
-        made = Path(scratch, "application")
-        _write(files, sums, made)
-        try:
-            made.rename(folder)
-        except OSError:
-            if not folder.is_dir():
-                raise
 
 
 def _prune(current: Path) -> None:
@@ -71,7 +59,7 @@ def write_application(folder: Path) -> None:
     Raises:
         UsageError: `folder` contains other files, or cannot be written.
     """
-    files = application_files()
+    files = read_application()
     files[SETTINGS] = _run_by_this_python(files[SETTINGS])
     try:
         for name in _untouched(folder) - files.keys():
@@ -89,12 +77,7 @@ def _run_by_this_python(settings: bytes) -> bytes:
 
 def _write(files: Mapping[str, bytes], sums: str, folder: Path) -> None:
     """Write the files and their checksums. The checksums come first, so that an interrupted copy is recognised."""
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / SUMS).write_text(sums)
-    for name, body in files.items():
-        path = folder / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(body)
+    write_files(folder, {SUMS: sums.encode(), **files})
 
 
 def _untouched(folder: Path) -> frozenset[str]:

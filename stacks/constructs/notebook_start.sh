@@ -7,11 +7,13 @@ chmod a+r /tmp/edgetrain.zip
 sudo -u ec2-user -i bash -eu <<'USER'
 mkdir -p ~/SageMaker/edgetrain
 cd ~/SageMaker/edgetrain
+# The files of an earlier deployment may have moved.
+rm -rf edgetrain lambdas
 unzip -DDoq /tmp/edgetrain.zip -x 'notebooks/*.ipynb'
 unzip -DDnq /tmp/edgetrain.zip 'notebooks/*.ipynb'
 nohup python3.12 -m notebooks.stop_when_idle ${AWS::Region} ${IdleMinutes} > idle.log 2>&1 < /dev/null &
 nohup bash -eu > install.log 2>&1 <<'INSTALL' &
-make PYTHON=python3.12 .venv/.installed node_modules/.installed
+make PYTHON=python3.12 .venv/.engine node_modules/.installed
 .venv/bin/python -m ipykernel install --user --name edgetrain --display-name Edgetrain
 INSTALL
 USER

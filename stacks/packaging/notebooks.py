@@ -3,20 +3,13 @@
 from pathlib import Path
 from typing import Final
 
+from edgetrain.deployment.artifacts import NOTEBOOK_INSTANCE
+from edgetrain.deployment.sources import read_application_patterns
 from edgetrain.errors import UsageError
 from stacks.packaging.serving import build_image_context
 from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "notebooks"
-#: The files that `make` installs from, and the notebooks' imports, including the stacks, so that an embedded cloud can run there.
-FILES: Final = (
-    *("Makefile", "LICENSE", "README.md", "app.py", "cdk.json", "pyproject.toml", "package.json", "package-lock.json"),
-    "hatch_build.py",
-    *("edgetrain/**/*.py", "edgetrain/**/*.json", "edgetrain/tasks/builtin/*.jpg", "edgetrain/py.typed"),
-    "localcloud/**/*.py",
-    *("lambdas/**/*.py", "stacks/**/*.py", "stacks/**/*.sh", "training_jobs/**/*.py", "training_jobs/Dockerfile"),
-    *("notebooks/*.ipynb", "notebooks/*.py", "notebooks/README.md", "requirements/*"),
-)
 
 
 def build_notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path:
@@ -26,7 +19,7 @@ def build_notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path
         UsageError: `project` is not a checkout, and therefore has no notebooks.
     """
     check_notebooks(project)
-    return build_image_context(cache, project, FILES)
+    return build_image_context(cache, project, [*read_application_patterns(project), *NOTEBOOK_INSTANCE])
 
 
 def check_notebooks(project: Path = PROJECT) -> None:

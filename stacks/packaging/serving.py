@@ -1,6 +1,6 @@
 """The endpoints' artifacts: the images' build contexts and the tasks' first models, in a cache by their content.
 
-A context only has the files that its target in the Dockerfile needs, so that the image's tag does not change with
+A context only has the packages that its target in the Dockerfile needs, so that the image's tag does not change with
 tests, documents or the rest of `edgetrain`.
 """
 
@@ -12,27 +12,14 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec
-from edgetrain.deployment.packaging.contexts import DOCKERFILE, SERVING_CONTEXT, cached_folder, contents
+from edgetrain.deployment.artifacts import SERVING_IMAGE, TRAINING_IMAGE
+from edgetrain.deployment.packaging.contexts import cached_folder
+from edgetrain.deployment.sources import read_files
 from edgetrain.tasks.builtin import objects
 from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "serving"
 MODEL: Final = "model.tar.gz"
-#: The files of the training image: the trainer, and everything on which tasks and their data depend.
-TRAINING_CONTEXT: Final = (
-    *(DOCKERFILE, "LICENSE", "edgetrain/deployment/__init__.py", "edgetrain/deployment/files.py"),
-    *("requirements/train.lock", "requirements/train-gpu.lock"),
-    *(f"edgetrain/{module}.py" for module in ("__init__", "errors", "keys", "limits", "moved")),
-    *(f"edgetrain/{package}/**/*.py" for package in ("contracts", "datasets", "detection", "federated", "runtime")),
-    *(
-        f"edgetrain/{package}/**/*.py"
-        for package in ("checks", "inputs", "prediction", "support", "tables", "tasks", "text")
-    ),
-    "edgetrain/carrying/**/*.py",
-    *("edgetrain/fleet/__init__.py", "edgetrain/fleet/histograms.py"),
-    *("edgetrain/tasks/builtin/objects.jpg", "edgetrain/tasks/letters.safetensors"),
-    "training_jobs/*.py",
-)
 #: Tasks whose endpoint has a model from the beginning -> the function that creates it.
 FIRST_MODELS: Final[Mapping[str, Callable[[], bytes]]] = {objects.TASK: objects.first_model_archive}
 
@@ -62,14 +49,14 @@ def build_serving(tasks: Sequence[str], cache: Path = CACHE) -> ServingArtifacts
     """
     return ServingArtifacts(
         image=build_image_context(cache / "image"),
-        training_image=build_image_context(cache / "training-image", patterns=TRAINING_CONTEXT),
+        training_image=build_image_context(cache / "training-image", patterns=TRAINING_IMAGE),
         first_models={task: _build_first_model(task, cache / "models") for task in tasks if task in FIRST_MODELS},
     )
 
 
-def build_image_context(cache: Path, project: Path = PROJECT, patterns: Sequence[str] = SERVING_CONTEXT) -> Path:
+def build_image_context(cache: Path, project: Path = PROJECT, patterns: Sequence[str] = SERVING_IMAGE) -> Path:
     """Return a cached folder with the files of `project` that match `patterns`, for use as a Docker build context."""
-    return cached_folder(cache, contents(project, patterns))
+    return cached_folder(cache, read_files(project, patterns))
 
 
 def _build_first_model(task: str, cache: Path) -> FirstModel:

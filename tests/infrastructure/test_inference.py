@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 
-from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT
+from edgetrain.deployment import artifacts
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.tasks.builtin.objects import detector_spec
 from stacks.packaging.serving import FirstModel, ServingArtifacts, build_image_context
+from tests.helpers.fakes.checkouts import write_checkout
 from tests.helpers.templates.reading import INFERENCE, Assembly, listed, short, statements, text
 
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
@@ -176,15 +177,12 @@ def test_memory_and_concurrency_by_configuration(ready_image: Assembly) -> None:
 
 def checkout(folder: Path) -> Path:
     """Create a project with one file for each part of the build context, and some others."""
-    for pattern in SERVING_CONTEXT:
-        path = folder / pattern.replace("**/", "").replace("*", "module")
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(pattern)
+    write_checkout(folder, artifacts.SERVING_IMAGE)
     for name in (
         "tests/test.py",
         "docs/page.md",
         "edgetrain/deployment/cloud.py",
-        "training_jobs/fitting.py",
+        "training_jobs/site/main.py",
         "README.md",
     ):
         path = folder / name
@@ -199,7 +197,7 @@ def test_the_context_has_exactly_the_images_files(tmp_path: Path) -> None:
     held = {path.relative_to(context).as_posix() for path in context.rglob("*") if path.is_file()}
     assert {"training_jobs/Dockerfile", "requirements/serve.lock", "edgetrain/contracts/module.py"} <= held
     assert not [
-        name for name in held if name.startswith(("tests/", "docs/", "edgetrain/deployment")) or "fitting" in name
+        name for name in held if name.startswith(("tests/", "docs/", "edgetrain/deployment", "training_jobs/site"))
     ]
 
 
@@ -211,7 +209,7 @@ def test_the_images_tag_depends_only_on_its_content(tmp_path: Path) -> None:
         "docs/page.md",
         "edgetrain/deployment/cloud.py",
         "README.md",
-        "training_jobs/fitting.py",
+        "training_jobs/site/main.py",
     ):
         (project / name).write_text("changed")
     assert build_image_context(tmp_path / "cache", project) == before

@@ -14,7 +14,7 @@ import pytest
 from edgetrain import limits
 from edgetrain.cdk.layers import EXTRA_DEPENDENCIES, EXTRA_DESCRIPTIONS
 from edgetrain.deployment.packaging.archive import unpacked_bytes
-from edgetrain.deployment.packaging.layers import CODE_PACKAGES, LayerArchives, build_layers
+from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
 from stacks.project import PROJECT
 
@@ -206,21 +206,11 @@ def test_every_module_has_its_bytecode(archives: LayerArchives) -> None:
         assert expected == {name for name in names if name.endswith(".pyc")} != set()
 
 
-def test_the_code_layer_has_the_modules_for_lambda(archives: LayerArchives) -> None:
-    with zipfile.ZipFile(archives.code) as file:
-        inside = {name.removeprefix("python/edgetrain/") for name in file.namelist() if "__pycache__" not in name}
-    packages = {name.split("/")[0] for name in inside if "/" in name}
-    assert packages == {*CODE_PACKAGES, "tasks"}
-    assert {name.removeprefix("tasks/") for name in inside if name.startswith("tasks/")} == {
-        f"{module}.py" for module in ("__init__", "base", "example_identity", "examples", "kinds", "partition")
-    }
-    assert {name for name in inside if "/" not in name} == {
-        "__init__.py",
-        "errors.py",
-        "keys.py",
-        "limits.py",
-        "moved.py",
-    }
+def test_the_code_layer_has_one_engine_and_nothing_for_operators(archives: LayerArchives) -> None:
+    names = [name.removeprefix("python/") for name in sizes(archives.code)]
+    assert len([name for name in names if "/libraries/engine-" in name]) == 1
+    for_operators = ("edgetrain/cli/", "edgetrain/sdk/", "edgetrain/cdk/", "edgetrain/deployment/packaging/")
+    assert [name for name in names if name.startswith(for_operators)] == []
 
 
 @pytest.fixture(scope="module")

@@ -68,11 +68,11 @@ def test_it_installs_everything_that_make_needs(tmp_path: Path) -> None:
     folder = build_notebook_project(tmp_path)
     names = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
     assert {"notebooks/centralised.ipynb", "notebooks/federated.ipynb", "notebooks/stop_when_idle.py"} <= names
-    assert not [name for name in names if name.startswith(("tests/", "web/", "build/"))]
+    assert not [name for name in names if name.startswith(("tests/", "web/tests/", "web/node_modules/", "build/"))]
     cloud = {path.relative_to(PROJECT).as_posix() for path in (PROJECT / "localcloud").rglob("*.py")}
     assert {name for name in cloud if "/tests/" not in name and "/examples/" not in name} <= names, "the SDK imports it"
     planned = subprocess.run(
-        ["make", "--dry-run", ".venv/.installed", "node_modules/.installed"],
+        ["make", "--dry-run", ".venv/.engine", "node_modules/.installed"],
         cwd=folder,
         capture_output=True,
         text=True,

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT
+from edgetrain.deployment.artifacts import SERVING_IMAGE
 from tests.helpers.project import ROOT
 from tests.parts.part import Part, all_files
 
@@ -62,7 +62,7 @@ JUDGES = Part(
     paths=(
         *(*DEPLOYED, *ROUNDS, *_packages("api deployment/packaging"), "edgetrain/support/key_patterns.py"),
         *("localcloud/iam/", "localcloud/dynamodb"),
-        *(pattern.partition("*")[0] for pattern in SERVING_CONTEXT),
+        *(pattern for pattern in SERVING_IMAGE if "*" not in pattern),
     ),
     has_sample=False,
 )

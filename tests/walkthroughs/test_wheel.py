@@ -20,7 +20,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.version import Version
 
-from edgetrain.deployment.files import application_files
+from edgetrain.deployment.sources import read_application
 from edgetrain.deployment.uv import uv_command, uv_environment
 from edgetrain.runtime.native.build import TARGETS
 from edgetrain.runtime.native.library import file_name
@@ -156,7 +156,7 @@ def test_the_wheel_has_the_whole_application_and_nothing_else(wheel: Path) -> No
     names = zipfile.ZipFile(wheel).namelist()
     tops = {name.partition("/")[0] for name in names}
     assert tops == {"edgetrain", "localcloud", next(top for top in tops if top.endswith(".dist-info"))}
-    assert {name.removeprefix(PACKED) for name in names if name.startswith(PACKED)} == application_files().keys()
+    assert {name.removeprefix(PACKED) for name in names if name.startswith(PACKED)} == read_application().keys()
     assert {file_name(*target) for target in TARGETS} <= {name.rpartition("/")[2] for name in names}
     assert not [name for name in names if "tests/" in name or "node_modules/" in name]
 

@@ -21,6 +21,7 @@ from edgetrain.support.archives import unpack
 from edgetrain.support.locks import locked
 from edgetrain.support.proxies import urlopen
 from edgetrain.support.user_cache import writable_folder
+from edgetrain.support.whole_files import create_folder
 
 #: Seconds to wait for a connection, and for each piece.
 TIMEOUT: Final = 10
@@ -49,9 +50,9 @@ def fetch_folder(dataset: PublicDataset, counting: Counting) -> Path:
             with counting(f"Downloading {dataset.url} (kB)") as progress:
                 _fetch(dataset, dataset.url, body, progress)
             try:
-                _unpack(dataset, body.getvalue(), partial)
-                _remove(final)
-                (partial / dataset.archive_folder).rename(final)
+                with create_folder(final, scratch=partial) as unfinished:
+                    _unpack(dataset, body.getvalue(), unfinished.parent)  # the archive has a folder of that name
+                    _remove(final)
             finally:
                 _remove(partial)
     return final / dataset.folder

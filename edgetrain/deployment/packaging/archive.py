@@ -1,13 +1,14 @@
 """Zip files whose bytes depend only on their entries, not on times, owners, modes or folder order."""
 
 import hashlib
-import os
-import tempfile
+import io
 import zipfile
 from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
 from typing import Final
+
+from edgetrain.support.whole_files import replace_file
 
 #: The oldest date that a zip file can hold.
 EPOCH: Final = (1980, 1, 1, 0, 0, 0)
@@ -19,20 +20,15 @@ def write_zip(entries: Mapping[str, bytes], destination: Path) -> None:
 
     The file is written atomically. Of two concurrent writers the later one wins, with the same bytes.
     """
+    body = io.BytesIO()
+    with zipfile.ZipFile(body, "w", zipfile.ZIP_DEFLATED) as archive:
+        for path in sorted(entries):
+            info = zipfile.ZipInfo(path, EPOCH)
+            info.external_attr = READABLE
+            info.compress_type = zipfile.ZIP_DEFLATED
+            archive.writestr(info, entries[path])
     destination.parent.mkdir(parents=True, exist_ok=True)
-    handle, name = tempfile.mkstemp(dir=destination.parent, prefix=f".{destination.name}.")
-    try:
-        with os.fdopen(handle, "wb") as file, zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
-            for path in sorted(entries):
-                info = zipfile.ZipInfo(path, EPOCH)
-                info.external_attr = READABLE
-                info.compress_type = zipfile.ZIP_DEFLATED
-                archive.writestr(info, entries[path])
-        Path(name).chmod(0o644)
-        Path(name).replace(destination)
-    except BaseException:
-        Path(name).unlink(missing_ok=True)
-        raise
+    replace_file(destination, body.getvalue())
 
 
 def zip_folder(folder: Path, cache: Path) -> Path:

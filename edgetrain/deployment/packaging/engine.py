@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from edgetrain.deployment.sources import ENGINES
 from edgetrain.deployment.targets import Target
 from edgetrain.runtime.native.build import BuildFailed, built
 from edgetrain.runtime.native.library import FOLDER, SYSTEMS, file_name
@@ -26,3 +27,11 @@ def engine_library(target: Target, application: Path) -> Path | None:
     except BuildFailed as error:
         sys.stderr.write(f"edgetrain: functions will train in LiteRT, which is slower: {error}\n")
         return None
+
+
+def read_engine(target: Target, application: Path) -> dict[str, bytes]:
+    """Return name -> content for a target's library, as an artifact contains it. The result is empty if there is no library."""
+    library = engine_library(target, application)
+    if library is None:
+        return {}
+    return {f"{ENGINES}/{library.name}": library.read_bytes()}

@@ -16,11 +16,12 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
+from edgetrain.deployment import artifacts
 from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler, with_bytecode
-from edgetrain.deployment.packaging.engine import engine_library
+from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, install
-from edgetrain.deployment.sources import root_of
+from edgetrain.deployment.sources import read_files
 from edgetrain.deployment.targets import Target
 
 #: The folder of the layers, in an application's folder.
@@ -82,16 +83,6 @@ WHEEL_LAYERS: Final = {
     "accounting": False,
     "site": False,
 }
-#: The part of `edgetrain` that handlers import. Of `tasks`, it has only what the readers of a site's data need.
-CODE_MODULES: Final = (
-    *("__init__", "errors", "keys", "limits", "moved"),
-    *("tasks/__init__", "tasks/base", "tasks/example_identity", "tasks/examples", "tasks/kinds", "tasks/partition"),
-)
-CODE_PACKAGES: Final = (
-    *("history", "reporting", "rounds", "runtime", "stores", "support", "text"),
-    *("api", "central_steps", "checks", "contracts", "detection", "federated", "fleet", "lambda_entry"),
-    *("carrying", "datasets", "device", "inputs", "judging", "operations", "owner", "prediction", "site", "tables"),
-)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -111,7 +102,8 @@ def build_layers(target: Target, application: Path, cache: Path | None = None) -
     """Return all layers of `target` for the application in a folder, from `cache` if possible, which by default is in that folder.
 
     Raises:
-        LayerBuildFailed: the locked wheels could not be downloaded, or a part of `edgetrain` is missing.
+        LayerBuildFailed: the locked wheels could not be downloaded.
+        BuildFailed: a part of `edgetrain` is missing.
     """
     cache = cache or application / CACHE
     if find_compiler(target.python) is None:
@@ -167,25 +159,9 @@ def _wheel_layer(layer: str, application: Path, target: Target, cache: Path) -> 
     return archive
 
 
-def function_code(application: Path, target: Target) -> dict[str, bytes]:
-    """Return name -> content for the part of `edgetrain` that handlers import, with its engine. Raises `LayerBuildFailed`."""
-    root = root_of(application, "edgetrain/") / "edgetrain"
-    missing = [name for name in CODE_MODULES if not (root / f"{name}.py").is_file()]
-    missing += [name for name in CODE_PACKAGES if not (root / name / "__init__.py").is_file()]
-    if missing:
-        raise LayerBuildFailed(f"edgetrain lacks {', '.join(missing)}: the functions import them")
-    sources = [root / f"{name}.py" for name in CODE_MODULES]
-    for package in CODE_PACKAGES:
-        sources += (root / package).rglob("*.py")
-    entries = {f"edgetrain/{path.relative_to(root).as_posix()}": path.read_bytes() for path in sources}
-    engine = engine_library(target, application)
-    if engine is not None:
-        entries[f"edgetrain/runtime/native/libraries/{engine.name}"] = engine.read_bytes()
-    return entries
-
-
 def _code_layer(application: Path, target: Target, cache: Path) -> Path:
-    entries = {SITE + name: body for name, body in function_code(application, target).items()}
+    files = read_files(application, artifacts.FUNCTIONS) | read_engine(target, application)
+    entries = {SITE + name: body for name, body in files.items()}
     archive = cache / f"code-{_key(digest(entries).encode(), target)}.zip"
     if not archive.exists():
         write_zip(with_bytecode(entries, find_compiler(target.python)), archive)

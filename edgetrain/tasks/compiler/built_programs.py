@@ -5,101 +5,27 @@ import inspect
 import json
 import shutil
 import sys
-import tempfile
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Final
 
-import edgetrain
 from edgetrain import keys
 from edgetrain.contracts import INPUT_NAMES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
+from edgetrain.deployment import artifacts
+from edgetrain.deployment.files import CHECKOUT
+from edgetrain.deployment.sources import read_files
 from edgetrain.errors import DataFileInvalid
 from edgetrain.prediction.raw_inputs import add_column_names, make_from_arrays_entry
 from edgetrain.support.delivery import NO_FILES, Delivery
+from edgetrain.support.whole_files import create_folder, write_files
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
 from edgetrain.text.python_sources import digest_of, read_sources
 
 #: Hex digits of the SHA-256 that is used as a program's id.
 ID_DIGITS: Final = 32
-#: Source files of Edgetrain that affect a program, in addition to the task's own.
-SOURCES: Final = (
-    "contracts/base.py",
-    "contracts/client_sides.py",
-    "contracts/columns.py",
-    "contracts/detectors.py",
-    "contracts/privacy/examples.py",
-    "contracts/learners.py",
-    "contracts/metrics.py",
-    "contracts/plans.py",
-    "contracts/privacy/uses.py",
-    "contracts/tasks.py",
-    "detection/centres.py",
-    "federated/headers.py",
-    "federated/templates.py",
-    "federated/weights.py",
-    "inputs/*/spec.py",
-    "inputs/base.py",
-    "runtime/metrics/class_metrics.py",
-    "runtime/metrics/task_metrics.py",
-    "runtime/metrics/number_metrics.py",
-    "runtime/native/layout.py",
-    "runtime/native/matrices.py",
-    "runtime/native/shapes.py",
-    "runtime/signatures.py",
-    "tasks/backbones.py",
-    "tasks/backbone_table.py",
-    "tasks/base.py",
-    "tasks/compiler/building.py",
-    "tasks/calls.py",
-    "tasks/class_weights.py",
-    "tasks/copies.py",
-    "tasks/example_identity.py",
-    "tasks/compile_settings/*.py",
-    "tasks/compiler/examples.py",
-    "tasks/compiler/preparing.py",
-    "tasks/compiler/specs.py",
-    "tasks/compiler/converting.py",
-    "tasks/compiler/train_signature.py",
-    "tasks/builtin/detection.py",
-    "tasks/compiler/differentiating/*.py",
-    "tasks/compiler/exporting.py",
-    "tasks/compiler/freezing.py",
-    "tasks/compiler/half_precision.py",
-    "tasks/keras_internals.py",
-    "tasks/compiler/keras_loops.py",
-    "tasks/kinds.py",
-    "tasks/letters.safetensors",
-    "tasks/compiler/linear.py",
-    "tasks/compiler/losses.py",
-    "tasks/compiler/lowering/*.py",
-    "tasks/compiler/planning/*.py",
-    "tasks/mobilenet.py",
-    "tasks/pooled_features.py",
-    "tasks/efficientnet.py",
-    "tasks/dinov2.py",
-    "tasks/kernel_grids.py",
-    "tasks/rounding.py",
-    "tasks/sound.py",
-    "tasks/whisper.py",
-    "tasks/compiler/modes.py",
-    "tasks/model_shapes.py",
-    "tasks/models.py",
-    "tasks/motion.py",
-    "tasks/builtin/objects.py",
-    "tasks/builtin/photographs.py",
-    "tasks/builtin/large_photographs.py",
-    "tasks/builtin/dinov2_photographs.py",
-    "tasks/files/model_file.py",
-    "tasks/compiler/frozen_prefix.py",
-    "tasks/compiler/templates.py",
-    "tasks/tensorflow_internals.py",
-    "tasks/compiler/variables.py",
-    "text/durations.py",
-    "text/option_groups.py",
-)
 #: Packages whose version affects a program; TensorFlow has two names.
 PACKAGES: Final = ("tensorflow", "tensorflow-cpu", "keras", "numpy")
 #: Attributes that imports and programs may change in one of Edgetrain's tasks.
@@ -205,8 +131,8 @@ def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
 
     A user's model may depend on anything, so it needs its `fingerprint`. One of Edgetrain's follows from the task's source and settings.
     """
-    task, root = task.with_model(model), Path(edgetrain.__file__).parent
-    sources = {str(path.relative_to(root)): path.read_bytes() for part in SOURCES for path in sorted(root.glob(part))}
+    task = task.with_model(model)
+    sources = read_files(CHECKOUT, artifacts.PROGRAM)
     digests = {name: hashlib.sha256(body).hexdigest() for name, body in sources.items()}
     own = fingerprint or [task_sha256(task), type(task).__qualname__, *(repr(getattr(task, name)) for name in SETTINGS)]
     return _digest({"model": model, "task": own, "sources": digests, "packages": _versions()})
@@ -237,24 +163,13 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
 
 
 def write_entry(entry: Path, built: BuiltProgram) -> None:
-    """Write an entry atomically: fill a new folder, then rename it."""
-    entry.parent.mkdir(parents=True, exist_ok=True)
-    fresh = Path(tempfile.mkdtemp(prefix=".fresh-", dir=entry.parent))
-    try:
-        for name, body in built.files.items():
-            (fresh / name).write_bytes(body)
-        record = {"program_id": built.program_id, "remarks": built.remarks, "backbones": built.backbones}
-        (fresh / RECORD).write_text(json.dumps(record))
-        if read_entry(entry, built.task, built.model) is None:
-            shutil.rmtree(entry, ignore_errors=True)  # damaged, or missing
-        try:
-            fresh.rename(entry)
-        except OSError:
-            somebody_was_quicker = read_entry(entry, built.task, built.model) is not None
-            if not somebody_was_quicker:
-                raise
-    finally:
-        shutil.rmtree(fresh, ignore_errors=True)
+    """Write an entry atomically. An existing one is kept, unless it is damaged."""
+    record = {"program_id": built.program_id, "remarks": built.remarks, "backbones": built.backbones}
+    with create_folder(entry) as unfinished:
+        unfinished.chmod(0o700)  # a program may have values from its user's data
+        write_files(unfinished, {**built.files, RECORD: json.dumps(record).encode()})
+        if entry.exists() and read_entry(entry, built.task, built.model) is None:
+            shutil.rmtree(entry, ignore_errors=True)
 
 
 def make_input_names_entry(task: Task) -> dict[str, list[str]]:

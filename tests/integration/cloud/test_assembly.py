@@ -6,14 +6,15 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.deployment import artifacts
 from edgetrain.deployment import assembly as module
 from edgetrain.deployment.assembly import assembly
 from edgetrain.errors import DeploymentFailed, UsageError
+from tests.helpers.fakes.checkouts import write_checkout
 
 APP = """
 import json, os, pathlib, sys
 folder = pathlib.Path(os.environ["CDK_OUTDIR"])
-folder.mkdir()
 assert json.loads(os.environ["CDK_CONTEXT_JSON"]) == {"target": "host"}
 print("edgetrain: building a layer", file=sys.stderr)
 (folder / "manifest.json").write_text("{}")
@@ -23,12 +24,11 @@ print("edgetrain: building a layer", file=sys.stderr)
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a checkout whose application only records that it ran."""
+    write_checkout(tmp_path / "checkout", artifacts.ASSEMBLY)
     for name, text in {
         "app.py": APP,
         "cdk.json": "{}",
         "package.json": '{"name": "edgetrain"}',
-        "stacks/federated.py": "",
-        "edgetrain/cdk/storage.py": "",
         "edgetrain/keys.py": "",
     }.items():
         path = tmp_path / "checkout" / name

@@ -27,7 +27,7 @@ import requests
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.deployment.packaging.contexts import DOCKERFILE
+from edgetrain.deployment.artifacts import DOCKERFILE
 from edgetrain.sdk.models.exported_onnx import make_served_files
 from edgetrain.support.archives import unpack
 from localcloud.place import LOOPBACK
@@ -231,7 +231,7 @@ def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, pho
     maps = Path(f"/proc/{container.process.pid}/maps").read_text()
     assert str(ROOT / "edgetrain") not in maps
     assert "tensorflow" not in maps.replace("_pywrap_tensorflow_lite", "")
-    assert not (image.workdir / "edgetrain" / "local").exists()
+    assert not (image.workdir / "edgetrain" / "tasks").exists()
 
 
 def test_it_can_read_a_table(image):

@@ -5,27 +5,30 @@ import zipfile
 
 import pytest
 
-from edgetrain.deployment.assembly import SOURCES, source_hash
-from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT, SITE_CONTEXT
+from edgetrain.deployment import artifacts
+from edgetrain.deployment.assembly import source_hash
+from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.packaging.layers import CACHE, SITE, _code_layer
-from edgetrain.deployment.sources import sources
+from edgetrain.deployment.sources import find_sources
 from edgetrain.deployment.targets import host_target
 from localcloud.deployment import _content
-from stacks.packaging.serving import TRAINING_CONTEXT
 from stacks.project import PROJECT
+from tests.helpers.fakes.checkouts import write_checkout
 
 
 def test_every_part_of_the_functions_layer_is_a_source():
     """Otherwise `edgetrain up` would deploy an earlier version of a file that was changed."""
-    found = set(sources(PROJECT, SOURCES))
+    found = find_sources(PROJECT, artifacts.ASSEMBLY)
     with zipfile.ZipFile(_code_layer(PROJECT, host_target(), PROJECT / CACHE)) as layer:
-        assert {name.removeprefix(SITE) for name in layer.namelist() if "__pycache__" not in name} <= found
-    assert set(sources(PROJECT, (*SERVING_CONTEXT, *TRAINING_CONTEXT, *SITE_CONTEXT))) <= found
+        names = {name.removeprefix(SITE) for name in layer.namelist() if "__pycache__" not in name}
+    assert names - found.keys() == read_engine(host_target(), PROJECT).keys()
+    images = (*artifacts.SERVING_IMAGE, *artifacts.TRAINING_IMAGE, *artifacts.SITE_IMAGE)
+    assert find_sources(PROJECT, images).keys() <= found.keys()
 
 
 @pytest.mark.slow
 def test_the_hash_follows_the_sources_and_nothing_else(tmp_path):
-    (tmp_path / "stacks").mkdir()
+    write_checkout(tmp_path, artifacts.ASSEMBLY)
     before = source_hash(tmp_path)
     (tmp_path / "notes.txt").write_text("no source")
     assert source_hash(tmp_path) == before
@@ -35,7 +38,7 @@ def test_the_hash_follows_the_sources_and_nothing_else(tmp_path):
 
 @pytest.mark.slow
 def test_the_hash_follows_the_context_and_the_files_that_it_names(tmp_path):
-    file = tmp_path / "site.toml"
+    file = write_checkout(tmp_path, artifacts.ASSEMBLY) / "site.toml"
     file.write_text("min_sites = 3")
     context = {"site": str(file), "long": "x" * 5000}
     before = source_hash(tmp_path, context)

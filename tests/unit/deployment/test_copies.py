@@ -21,7 +21,7 @@ CHECKER = ("shasum", "-a", "256") if sys.platform == "darwin" else ("sha256sum",
 def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, bytes]:
     """Return a fake installed application with three files."""
     bundled = dict(FILES)
-    monkeypatch.setattr(copies, "application_files", lambda: dict(bundled))
+    monkeypatch.setattr(copies, "read_application", lambda: dict(bundled))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return bundled
 

@@ -26,7 +26,7 @@ def whole_parts(changed):
     ("changed", "names"),
     [
         (["README.md", "tests/unit/api/test_runs.py"], set()),
-        (["edgetrain/runtime/native/source/passes.c"], {"engines", "tasks", "accuracy"}),
+        (["edgetrain/runtime/native/source/passes.c"], {"engines", "tasks", "accuracy", "judges"}),
         (["examples/lora/run.sh"], {f"walkthrough-{name}" for name in table.OF_FRAMEWORKS}),
         (["web/src/main.ts"], {"e2e"}),
         (["tests/integration/sites/test_sites.py"], {"sites"}),

@@ -9,15 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import uv
+from edgetrain.deployment import artifacts, uv
 from edgetrain.deployment.packaging import engine, layers, wheels
 from edgetrain.deployment.packaging.archive import digest, unpacked_bytes, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, with_bytecode
 from edgetrain.deployment.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PARTS, build_layers, slim
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, pip_install, uv_install
 from edgetrain.deployment.targets import Target, aws_target, host_target
+from edgetrain.errors import BuildFailed
 from edgetrain.support.architectures import Architecture
 from stacks.project import PROJECT
+from tests.helpers.fakes.checkouts import write_checkout
 from tests.helpers.slow import slow_except
 
 AWS = aws_target("x86_64")
@@ -61,7 +63,7 @@ def installs(monkeypatch: pytest.MonkeyPatch) -> Installs:
     )
     monkeypatch.setattr(layers, "install", fake)
     # To compile all packages would take seconds for each layer. tests/infrastructure/test_layers.py has the whole one.
-    monkeypatch.setattr(layers, "CODE_PACKAGES", ("rounds", "stores"))
+    monkeypatch.setattr(artifacts, "FUNCTIONS", ("edgetrain/*.py", "edgetrain/rounds"))
     return fake
 
 
@@ -231,10 +233,8 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, s
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
 
-    for module in layers.CODE_MODULES:
-        write(f"{module}.py", "")
-    for package in layers.CODE_PACKAGES:
-        write(f"{package}/__init__.py", "")
+    write_checkout(root, artifacts.FUNCTIONS)
+    write("__init__.py", "")
     monkeypatch.setattr(layers, "lock_file", lambda _application, _layer: Path(__file__))
     return write
 
@@ -245,7 +245,7 @@ def test_the_code_layer_is_named_by_its_content(
 ) -> None:
     first = build_layers(AWS, tmp_path / "project", tmp_path).code
     project("tasks/builtin/digits.py", "import tensorflow")
-    project("rounds/notes.txt", "no code")
+    project("rounds/.start_run.py.swp", "of an editor")
     assert build_layers(AWS, tmp_path / "project", tmp_path).code == first, "what stays behind is no part"
     project("rounds/start_run.py", "")
     second = build_layers(AWS, tmp_path / "project", tmp_path).code
@@ -305,7 +305,6 @@ def test_a_missing_python_is_reported_and_its_layers_are_not_reused(
 def test_a_missing_part_of_the_project_is_named(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:
-    (tmp_path / "project" / "edgetrain" / "limits.py").unlink()
-    (tmp_path / "project" / "edgetrain" / "stores" / "__init__.py").unlink()
-    with pytest.raises(LayerBuildFailed, match="edgetrain lacks limits, stores: the functions import them"):
+    (tmp_path / "project" / "edgetrain/rounds/module.py").unlink()
+    with pytest.raises(BuildFailed, match="has no edgetrain/rounds, which the build needs"):
         build_layers(AWS, tmp_path / "project", tmp_path)

@@ -6,7 +6,6 @@ import re
 import sys
 from pathlib import Path
 
-import grimp
 import numpy as np
 import pytest
 from keras import Input, Sequential, layers
@@ -280,57 +279,11 @@ def test_the_key_depends_on_everything_that_determines_the_program(monkeypatch):
     assert built_programs.entry_key(DIGITS, "cnn") != key
     monkeypatch.undo()
     read = Path.read_bytes
-    for part in ("digits.py", "convolution.py", "exporting.py", "signatures.py"):
+    for part in ("digits.py", "convolution.py", "exporting.py", "signatures.py", "letters.safetensors"):
         monkeypatch.setattr(Path, "read_bytes", lambda path, part=part: read(path) + b"#" * (path.name == part))
         assert built_programs.entry_key(DIGITS, "cnn") != key, part
     monkeypatch.undo()
     assert built_programs.entry_key(DIGITS, "cnn") == key
-
-
-def test_every_source_of_the_key_exists():
-    root = Path(built_programs.edgetrain.__file__).parent
-    assert all(list(root.glob(part)) for part in built_programs.SOURCES)
-
-
-def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
-    """Otherwise the cache would return an earlier program after an upgrade."""
-    # These modules find tasks, check and store programs, or report errors: they do not change a program's bytes.
-    without_effect = {
-        "contracts",
-        "errors",
-        "support.installation",
-        "support.array_types",
-        "keys",
-        "limits",
-        "support.user_cache",
-    }
-    without_effect |= {"runtime.engines", "runtime.examples", "runtime.training_program", "checks.sentences"}
-    without_effect |= {"text.source_lines", "tasks.compiler.built_programs", "tasks.files.loading", "tasks.silence"}
-    # These check a program against Keras, or compute the key itself.
-    without_effect |= {"tasks.compiler.checking", "tasks.compiler.reference", "tasks.compiler.fingerprints"}
-    # These read a user's settings, whose results are in the model's fingerprint.
-    without_effect |= {"tables", "text.classes", "text.names", "runtime.weighting"}
-    without_effect |= {"tasks.examples", "contracts.privacy.clients"}  # they check examples, and bound a setting
-    without_effect |= {"detection.model_choice"}  # it has the names of models, and the name is in the key
-    without_effect |= {"contracts.assessment", "contracts.single_examples"}  # for the type of a data set's caveats
-    # These make the programs of own trainers and of trees, which are never cached.
-    without_effect |= {"contracts.trainers", "contracts.tunable", "tasks.files.trainer_file", "tasks.compiler.trainers"}
-    without_effect |= {"runtime.trainers.named_files", "tasks.compiler.trees"}
-    without_effect |= {"federated.learners.registry"}  # its entry in `task.json` is in the model's fingerprint
-    without_effect |= {"inputs.base", "inputs.declarations"}  # the same holds for the kind of input
-    # These show a build's progress, or find its key again. What they remember holds only for the same sources.
-    without_effect |= {"tasks.phases", "tasks.files.memory", "tasks.files.recording", "tasks.files.stand_ins"}
-    without_effect |= {"support.random_state", "tasks.files.plain_values"}
-    # These find and pack the pretrained detector, whose checksum is in tasks/builtin/objects.py.
-    without_effect |= {"deployment.files", "deployment.npm", "support.archives"}
-    without_effect |= {"tasks.hub", "detection.examples"}  # backbones are in a user's model, and so in its fingerprint
-    without_effect |= {"inputs.audio.silence", "contracts.predictions"}  # as is what they take from these
-    root = Path(built_programs.edgetrain.__file__).parent
-    files = (path.relative_to(root.parent) for part in built_programs.SOURCES for path in root.glob(part))
-    sources = {".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.suffix == ".py"}
-    graph = grimp.build_graph("edgetrain", exclude_type_checking_imports=True, cache_dir=None)
-    imported = {module for source in sources for module in graph.find_modules_directly_imported_by(source)}
-    assert {module.removeprefix("edgetrain.") for module in imported - sources} - without_effect == set()
 
 
 def test_the_cache_is_in_the_users_cache_folder(monkeypatch, tmp_path):
