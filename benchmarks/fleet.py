@@ -48,12 +48,12 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.stores.base import read_record
 from edgetrain.stores.fleet.enrolling import enrol
 from edgetrain.stores.starting import start_or_resume
 from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 
 TASK, MODEL = "digits", "mlp"

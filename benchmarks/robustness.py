@@ -47,12 +47,13 @@ from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.start_run import start_run
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import Split, make_current
+from edgetrain.sdk.data.task_data import make_current
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
 from edgetrain.stores.base import read_record
 from edgetrain.stores.current_task import read_index
 from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from edgetrain.tasks.silence import quiet
 

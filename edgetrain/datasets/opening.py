@@ -24,6 +24,7 @@ from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
 from edgetrain.inputs.tables.spec import ENDINGS, TABLES
+from edgetrain.inputs.training import load_source_module
 from edgetrain.runtime.examples import array_names
 from edgetrain.tasks.base import Task, advise_generating
 from edgetrain.text.folders import files_below
@@ -191,7 +192,7 @@ class Folder:
         Raises:
             UsageError: the data do not fit the task or the options.
         """
-        return self.choose_kind(task).source.open_source(task, self)
+        return load_source_module(self.choose_kind(task)).open_source(task, self)
 
     def open_tables(self, task: Task) -> Tables:
         """Return the tables for a task. An owner's labels are by default in the same column as those of the operator's data."""

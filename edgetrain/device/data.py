@@ -16,6 +16,7 @@ from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.training import load_source_module
 from edgetrain.owner.data import format_as_setting, open_owner_folder, read_by_trainer, read_opened_examples
 from edgetrain.owner.results import check_nothing_removed, hash_versions, list_versions
 from edgetrain.runtime.own_data import OwnData
@@ -239,7 +240,7 @@ class DataFolder:
         if not found:
             raise folder.without_data()
         kind = list_readers(found[0])[0]
-        if count := getattr(kind.source, "count_examples", None):
+        if count := getattr(load_source_module(kind), "count_examples", None):
             return int(count(folder, self._tell))
         return max(1, sum(file.suffix.lower() in kind.endings for file in folder.files))
 

@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     from edgetrain.contracts.predictions import ModelInterface
     from edgetrain.inputs.examples import EncodeModule
     from edgetrain.inputs.summaries import Summarize
-    from edgetrain.inputs.training import ProposeModule, SourceModule
     from edgetrain.support.array_types import Array
 
 #: The data options for one folder per class.
@@ -170,16 +169,6 @@ class InputKind:
     def encode(self) -> "EncodeModule":
         """Its module that turns a file or a stream into examples."""
         return cast("EncodeModule", self.load_module("encode"))
-
-    @property
-    def source(self) -> "SourceModule":
-        """Its module that reads labelled files as clients' data."""
-        return cast("SourceModule", self.load_module("source"))
-
-    @property
-    def propose(self) -> "ProposeModule":
-        """Its module that generates a task."""
-        return cast("ProposeModule", self.load_module("propose"))
 
     @property
     def summarize(self) -> "Summarize":

@@ -3,7 +3,9 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
+
+from edgetrain.inputs.base import InputKind
 
 if TYPE_CHECKING:
     from edgetrain.datasets.growth import Growth
@@ -79,3 +81,13 @@ class ProposeModule(Protocol):
         Raises:
             UsageError: the data cannot be read, or an option does not fit.
         """
+
+
+def load_source_module(kind: InputKind) -> SourceModule:
+    """Import the module that reads a kind's labelled files as clients' data."""
+    return cast("SourceModule", kind.load_module("source"))
+
+
+def load_propose_module(kind: InputKind) -> ProposeModule:
+    """Import the module that generates a task for a kind of input."""
+    return cast("ProposeModule", kind.load_module("propose"))

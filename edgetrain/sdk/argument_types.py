@@ -9,8 +9,8 @@ import numpy.typing as npt
 
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.partition import Split
 
 
 class Frame(Protocol):

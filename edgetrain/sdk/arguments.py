@@ -45,7 +45,6 @@ from edgetrain.sdk.data.sources import (
     open_source,
     with_test_clients,
 )
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.session import format_task_argument
 from edgetrain.sdk.tasks.growth_advice import TaskData
@@ -56,7 +55,7 @@ from edgetrain.tables.positions import are_positions
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.files.loading import task_of_model
-from edgetrain.tasks.partition import CLIENTS
+from edgetrain.tasks.partition import CLIENTS, Split
 from edgetrain.tasks.phases import shown
 from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, get_task_lazily
 from edgetrain.text.answers import answers_among, in_order, one_spelling

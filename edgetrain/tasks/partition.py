@@ -1,5 +1,6 @@
 """Divide a data set among clients."""
 
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,15 @@ ALPHA = 0.3
 MIN_EXAMPLES = 2
 #: Learned numbers are grouped into this many ranges with equal numbers of examples.
 RANGES = 10
+
+
+@dataclass(frozen=True)
+class Split:
+    """Split of examples over clients: for each label, the clients' shares are drawn from Dirichlet(`alpha`)."""
+
+    clients: int
+    alpha: float
+    seed: int
 
 
 def groups_of(labels: npt.NDArray[Any]) -> npt.NDArray[np.integer]:

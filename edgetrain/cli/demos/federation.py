@@ -146,7 +146,7 @@ def fresh_cloud(folder: Path) -> "Iterator[RunningCloud]":
 def spread(federation: "Federation", say: Say) -> "ImportDocument":
     """Import the data and the training program."""
     from edgetrain.sdk.data.importing import import_task
-    from edgetrain.sdk.data.task_data import Split
+    from edgetrain.tasks.partition import Split
     from edgetrain.tasks.registry import get_task
 
     split = Split(clients=CLIENTS, alpha=ALPHA, seed=SEED)

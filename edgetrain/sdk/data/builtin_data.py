@@ -3,10 +3,9 @@
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.datasets.synthetic.roles import GeneratedRoles
 from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.shakespeare import Shakespeare
-from edgetrain.tasks.partition import ALPHA, CLIENTS
+from edgetrain.tasks.partition import ALPHA, CLIENTS, Split
 
 
 def own_data(task: Task, clients: int | None = None, alpha: float | None = None, seed: int = 0) -> Split | ClientSource:

@@ -13,7 +13,7 @@ from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import TEST_EXAMPLES, store_clients
 from edgetrain.sdk.data.client_folders import ClientFolders, store_folders
-from edgetrain.sdk.data.task_data import Split, make_current, store_split
+from edgetrain.sdk.data.task_data import make_current, store_split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.reporter import Counter
@@ -24,6 +24,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost
+from edgetrain.tasks.partition import Split
 
 Progress = Callable[[str], None]
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 from edgetrain.errors import UsageError
+from edgetrain.inputs.training import load_source_module
 from edgetrain.sdk.reporter import SILENT, Reporter
 from edgetrain.support.options import Option, flag
 from edgetrain.text.option_groups import READING, TEST_OPTIONS
@@ -14,8 +15,8 @@ from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.datasets.sources import ClientSource
-    from edgetrain.sdk.data.task_data import Split
     from edgetrain.tasks.base import Task
+    from edgetrain.tasks.partition import Split
 
 #: Option for data that are not the user's files -> the options that can be combined with it.
 WITHOUT_FILES: Final = {
@@ -461,8 +462,10 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
     folder = open_folder(path)
     name = folder.format(task() if len(folder.formats()) != 1 else None)
     kind = list_readers(name)[0]
-    if options.clients is None and name == kind.formats[0].name and hasattr(kind.source, "FILES"):
-        options = replace(options, clients=clients_for_classes(path, kind.source.FILES))
+    if options.clients is None and name == kind.formats[0].name:
+        source = load_source_module(kind)
+        if hasattr(source, "FILES"):
+            options = replace(options, clients=clients_for_classes(path, source.FILES))
     if name not in DataOptions.__annotations__:
         return DetectedOptions(**vars(options), format=name)
     named: dict[str, Any] = {"files": None, name: path}

@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Callable, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from functools import lru_cache
 from math import prod
 from typing import Any, Final
@@ -27,7 +27,7 @@ from edgetrain.stores.current_task import write_index
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.without_keras import own_examples
-from edgetrain.tasks.partition import dirichlet, groups_of
+from edgetrain.tasks.partition import Split, dirichlet, groups_of
 
 #: Names of the tensors for inputs and labels (`TaskSpec.x`, `TaskSpec.y`).
 X, Y = "x", "y"
@@ -40,15 +40,6 @@ SMALL_BYTES = 1 << 16
 
 #: Checks examples against the model. The text is the beginning of an error message.
 Check = Callable[[str, Rows], None]
-
-
-@dataclass(frozen=True)
-class Split:
-    """Split of examples over clients: for each label, the clients' shares are drawn from Dirichlet(`alpha`)."""
-
-    clients: int
-    alpha: float
-    seed: int
 
 
 def import_data(

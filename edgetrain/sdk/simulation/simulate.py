@@ -37,7 +37,6 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.reporter import Notes, Reporter, choose_reporter, note_verdict
@@ -58,6 +57,7 @@ from edgetrain.stores.run_history import read_run_record
 from edgetrain.support.cores import check_cores, limited_to
 from edgetrain.support.p256 import new_key
 from edgetrain.support.random_state import random_state_kept
+from edgetrain.tasks.partition import Split
 from edgetrain.text.paths import from_home
 from edgetrain.text.printable import shortened
 from localcloud.system import allow_many_files

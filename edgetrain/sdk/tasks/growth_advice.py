@@ -11,6 +11,7 @@ from typing import Any, Final
 from edgetrain.datasets.growth import Growth, find_array_growth
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
+from edgetrain.inputs.training import load_source_module
 from edgetrain.sdk.data.options import DataOptions, detect_format, format_options
 from edgetrain.sdk.data.sources import has_public_values, open_named_data
 from edgetrain.sdk.tasks.editing import TaskFile
@@ -47,7 +48,7 @@ class TaskData:
         if self.frames or (not self.labels and self.options.source() in list_formats()):
             folder = open_named_data(detect_format(self.options, lambda: self.task), frames=self.frames)
             folder.options = replace(folder.options, known_columns=tuple(self._list_known_columns()))
-            return folder.choose_kind(self.task).source.find_growth(self.task, folder)
+            return load_source_module(folder.choose_kind(self.task)).find_growth(self.task, folder)
         return find_array_growth(self.task, self.labels)
 
     @contextmanager

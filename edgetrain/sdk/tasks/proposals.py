@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from edgetrain.errors import UsageError
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
-from edgetrain.inputs.training import Proposal, TaskRequest
+from edgetrain.inputs.training import Proposal, TaskRequest, load_propose_module
 from edgetrain.sdk.data.formats import check_kind_options
 from edgetrain.sdk.data.options import DataOptions, detect_format
 from edgetrain.sdk.reporter import SILENT, Reporter
@@ -81,7 +81,7 @@ def open_or_generate_task(
             frames=frames,
             say=reporter.note,
         )
-        proposal, place = kind.propose.propose_task(request), str(folder.path)
+        proposal, place = load_propose_module(kind).propose_task(request), str(folder.path)
     with _write_provisionally(file, proposal.source):
         if proposal.refine is not None:
             proposal = proposal.refine(get_task_lazily(path, reporter.note))
@@ -114,7 +114,7 @@ def propose_without_data(
         raise UsageError(f"--input is {kind_name!r}: expected one of {', '.join(kinds)}")
     check_kind_options(options, kind, kind.formats[0].name)
     request = TaskRequest(file=file, folder=None, options=options, classes=parse_classes(options), model=model, say=say)
-    proposal = kind.propose.propose_task(request)
+    proposal = load_propose_module(kind).propose_task(request)
     for reason in proposal.reasons:
         say(reason)
     return proposal.source

@@ -14,12 +14,13 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Cohort, DataIndex
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.session import Cloud, folder_of

@@ -16,7 +16,7 @@ from edgetrain.errors import TrainingNotFound
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.trainings import connect_trainings, read_training
 from edgetrain.stores.base import read_digested, read_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
@@ -25,6 +25,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.builtin.objects import INPUT
+from edgetrain.tasks.partition import Split
 from tests.helpers.faults.playing import Playing, is_typed, require, sha256
 
 TASK, MODEL = Digits.name, "mlp"

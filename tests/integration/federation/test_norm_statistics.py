@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.builtin.digits import Digits
+from edgetrain.tasks.partition import Split
 from tests.helpers.cloud.player import Player
 
 pytestmark = pytest.mark.slow

@@ -9,10 +9,10 @@ from botocore.exceptions import ClientError
 from edgetrain import keys
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.privacy.budgets import open_seeds, read_privacy, set_budget
 from edgetrain.sdk.runs.records import stop_run
 from edgetrain.sdk.simulation.simulate import simulate
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import MODEL, TASK, Player
 

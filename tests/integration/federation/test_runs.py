@@ -9,10 +9,10 @@ import pytest
 from safetensors.numpy import load
 
 from edgetrain import keys, limits
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
 from edgetrain.sdk.simulation.simulate import simulate
+from edgetrain.tasks.partition import Split
 from tests.helpers.cloud.player import MODEL, TASK, Player
 
 ROUNDS, COHORT = 3, 6

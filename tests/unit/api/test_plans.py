@@ -16,7 +16,7 @@ from edgetrain.history.redaction import redact_run
 from edgetrain.reporting import planning
 from edgetrain.reporting.costs import cost_of
 from edgetrain.runtime.labels import CHECKS
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.stores.base import read_record
@@ -26,6 +26,7 @@ from edgetrain.stores.run_context import StoredContext
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.partition import Split
 from tests.helpers.api.console import PLATFORM, Console
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.programs import SPEC

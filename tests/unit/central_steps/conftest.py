@@ -10,8 +10,9 @@ from edgetrain.central_steps.start_training import Platform, start_training
 from edgetrain.contracts import StartedTraining, StartTrainingRequest
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.stores.central.promotions import Promotions
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import ARN, PLATFORM, MemoryFeedback, listed, packed
 from tests.helpers.fakes.federation import memory_federation

@@ -10,7 +10,7 @@ from edgetrain.contracts import RunRecord
 from edgetrain.errors import InvalidRunInput, ModelNotFound, PermanentError, RunInputDiffers, StrategyInvalid
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.reporting import planning
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.sdk.simulation.simulate import simulate
@@ -18,6 +18,7 @@ from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.support.p256 import new_key
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.partition import Split
 from tests.helpers.api.console import Console
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import RUN, Federation

@@ -5,9 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs import documents as run_documents
 from edgetrain.sdk.runs import following
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.federation import PlayedRun, play
 

@@ -15,10 +15,11 @@ from edgetrain.sdk.data import encoding
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.encoding import count_labels, derive_encoding
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.files.starter import OwnTask
+from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tables import table_source
 

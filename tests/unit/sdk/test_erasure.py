@@ -20,13 +20,14 @@ from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.erasure.examples import read_indexes
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.stores.base import read_verified
 from edgetrain.stores.current_task import find_index, read_index, replace_index
 from edgetrain.stores.executions import Execution
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.rows import TableRows
 from edgetrain.tables.columns import UNMARKED_GAPS
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import ARN, PLATFORM, MemoryFeedback
 from tests.helpers.fakes.coco import jpeg

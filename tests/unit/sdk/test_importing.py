@@ -11,10 +11,10 @@ from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.errors import DataFileInvalid, LayerNotSupported, UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tables import table_source
 from tests.helpers.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables

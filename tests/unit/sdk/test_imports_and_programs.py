@@ -11,10 +11,11 @@ from edgetrain.contracts import DataIndex, DatasetPointer
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.sdk.data.task_data import Split, import_data, split_bodies
+from edgetrain.sdk.data.task_data import import_data, split_bodies
 from edgetrain.sdk.tasks.programs import current_program, upload_program
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.builtin.digits import Digits
+from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation
 
 SPLIT = Split(clients=5, alpha=0.5, seed=3)

@@ -2,7 +2,7 @@
 
 from edgetrain.datasets.synthetic.roles import GeneratedRoles
 from edgetrain.sdk.data.builtin_data import own_data
-from edgetrain.sdk.data.task_data import Split
+from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 
 

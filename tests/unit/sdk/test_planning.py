@@ -12,11 +12,12 @@ from edgetrain.reporting import planning
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.cloud.outputs import ALWAYS, Outputs
-from edgetrain.sdk.data.task_data import Split, import_data
+from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.rounds.federation import RUN, put_data, put_program
 from tests.helpers.rounds.planning import Ticking, deployed, play

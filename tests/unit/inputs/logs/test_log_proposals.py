@@ -9,7 +9,7 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs import Windows
 from edgetrain.inputs.registry import choose_kind
 from edgetrain.inputs.tables.source import count_examples
-from edgetrain.inputs.training import TaskRequest
+from edgetrain.inputs.training import TaskRequest, load_propose_module
 from edgetrain.sdk.data.sources import open_named_data
 
 ROWS = np.arange(400)
@@ -24,7 +24,7 @@ def propose(tmp_path):
         log.to_csv(tmp_path / "one.csv", index=False)
         options = DataOptions(csv=tmp_path, **given)
         request = TaskRequest(file=tmp_path / "moves.py", folder=open_named_data(options), options=options, say=print)
-        return choose_kind("csv", given).propose.propose_task(request)
+        return load_propose_module(choose_kind("csv", given)).propose_task(request)
 
     return run
 
