@@ -14,7 +14,7 @@ INSTALLED := $(PACKAGES) $(NPM) $(WEB_NPM)
 UV := $(BIN)/python -m edgetrain.deployment.uv
 # Python caches bytecode at the first import. If it must not, uv compiles: otherwise each process would compile TensorFlow again.
 COMPILED := $(if $(PYTHONDONTWRITEBYTECODE),--compile-bytecode)
-NODE := $(BIN)/python -m edgetrain.deployment.node
+NODE := $(BIN)/python -m edgetrain.common.application.node
 WEB := $(NODE) -C web npm --silent
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 
@@ -46,8 +46,8 @@ install: $(INSTALLED) ## install all locked packages (the other targets do this 
 	@touch $@
 
 # Without it programs run in LiteRT, which is slower.
-.venv/.engine: $(wildcard edgetrain/runtime/native/*.py edgetrain/runtime/native/source/*) .venv/.installed
-	$(BIN)/python -m edgetrain.runtime.native.build --cache build/engines || echo "edgetrain: programs will run under LiteRT"
+.venv/.engine: $(wildcard edgetrain/models/runtime/native/*.py edgetrain/models/runtime/native/source/*) .venv/.installed
+	$(BIN)/python -m edgetrain.models.runtime.native.build --cache build/engines || echo "edgetrain: programs will run under LiteRT"
 	@touch $@
 
 node_modules/.installed: package.json package-lock.json .venv/.locked

@@ -2,9 +2,9 @@
 
 import sys
 
-from edgetrain.deployment.node import use_node
+from edgetrain.common.application.node import use_node
+from edgetrain.common.gc_tuning import collect_rarely
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.support.gc_tuning import collect_rarely
 
 
 def main() -> int:

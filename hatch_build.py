@@ -6,10 +6,10 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-#: The application's folder in the wheel (edgetrain/deployment/files.py reads it there).
+#: The application's folder in the wheel (edgetrain/common/application/files.py reads it there).
 PACKED = "edgetrain/deployment/packed"
-#: The engine's folder (edgetrain/runtime/native/library.py).
-LIBRARIES = "edgetrain/runtime/native/libraries"
+#: The engine's folder (edgetrain/models/runtime/native/library.py).
+LIBRARIES = "edgetrain/models/runtime/native/libraries"
 
 
 class ApplicationHook(BuildHookInterface[Any]):
@@ -37,7 +37,7 @@ class ApplicationHook(BuildHookInterface[Any]):
         """Build all engines, or none if that is not possible here: programs then run in LiteRT."""
         sys.path.insert(0, str(root))
         try:
-            from edgetrain.runtime.native.build import BuildFailed, built_for_all
+            from edgetrain.models.runtime.native.build import BuildFailed, built_for_all
         except ImportError as error:  # Edgetrain does not run on this system, as its commands will say
             self.app.display_warning(f"The wheel has no engine in C: {error}")
             return []

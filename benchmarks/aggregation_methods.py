@@ -113,7 +113,7 @@ def _tile(paths: Sequence[Path], sink: Any) -> Any:
     from edgetrain import limits
     from edgetrain.contracts import TensorSpec
     from edgetrain.federated.sums import aggregation, number_format
-    from edgetrain.runtime.native.sums import fastest_sums
+    from edgetrain.models.runtime.native.sums import fastest_sums
 
     size = (paths[0].stat().st_size - data_begin(paths[0])) // 4
     specs = [TensorSpec(name="w", shape=(size,))]

@@ -18,8 +18,8 @@ import numpy as np
 from benchmarks.step_build import BUILD_HEAD, build_cells, compare_build, file_that_calls
 from benchmarks.step_program import program_in, weights_in
 from benchmarks.tables import Table, add_write_option
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import ClientSettings
-from edgetrain.tasks.silence import quiet
 
 NAMES: Final = ("MobileNet", "MobileNetV2", "MobileNetV3Small", "MobileNetV3Large", "EfficientNetB0", "ResNet50")
 CLASSES: Final = 10

@@ -24,15 +24,15 @@ import edgetrain
 from benchmarks.public_tables import REAL_CLIENTS, TABLES, PublicTable
 from benchmarks.tables import Table, add_write_option
 from edgetrain import limits
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.datasets.tabular.source import TableSource
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
+from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.federated.learners.base import Batch, Model, Step
 from edgetrain.federated.learners.trees.features import encode_features
 from edgetrain.federated.learners.trees.learner import TreesLearner
-from edgetrain.runtime.native.trees import NativeKernels
-from edgetrain.sdk.data.sources import choose_hold_out, open_named_tables
+from edgetrain.models.runtime.native.trees import NativeKernels
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
-from edgetrain.support.array_types import Array
 from edgetrain.tasks.compiler.specs import task_spec
 
 #: No setting was chosen on these.

@@ -30,7 +30,7 @@ from benchmarks.step_program import noise, program_in, train, weights_in
 from benchmarks.step_turns import BATCH, RATE, SEED
 from benchmarks.tables import Table, add_write_option, say
 from edgetrain.cli.browser import browser, find_browser
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
@@ -77,7 +77,7 @@ def tfjs() -> Path:
         command = [
             sys.executable,
             "-m",
-            "edgetrain.deployment.node",
+            "edgetrain.common.application.node",
             "npm",
             "install",
             "--silent",

@@ -22,8 +22,8 @@ from urllib.parse import urlsplit
 
 from benchmarks.deployed import deployed_cloud
 from edgetrain.cli.demos.photographs import photograph
-from edgetrain.detection import images
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images import decoding
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.tasks.builtin.objects import pretrained_files
 
 WARM_UP = 10
@@ -73,7 +73,7 @@ class Bare:
         self._image = image
 
     def __call__(self) -> None:
-        assert self._detector.detect(images.read_image(self._image).rgb)
+        assert self._detector.detect(decoding.read_image(self._image).rgb)
 
 
 def play(clients: list[Callable[[], object]], requests: int) -> Times:

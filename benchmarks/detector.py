@@ -24,8 +24,8 @@ from edgetrain.cli.demos.photographs import photograph
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.detection.images import read_image
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.builtin.objects import pretrained_files
 from edgetrain.tasks.compiler.losses import KERAS_LOSSES

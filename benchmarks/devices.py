@@ -12,8 +12,8 @@ from typing import Final
 
 import edgetrain
 from edgetrain.cli.display.scores import listed
+from edgetrain.common.reporter import Notes
 from edgetrain.datasets.boxes.images import AnnotatedImage, ImageCollection
-from edgetrain.sdk.reporter import Notes
 from edgetrain.sdk.runs.documents import RoundDocument
 
 TASK: Final = "detection"

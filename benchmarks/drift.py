@@ -23,15 +23,15 @@ from PIL import Image, ImageEnhance, ImageFilter, ImageOps
 import edgetrain
 from benchmarks.tables import add_write_option, markdown, say, show
 from edgetrain import keys, limits
+from edgetrain.common.array_types import Array
 from edgetrain.contracts.drift import Watch
-from edgetrain.fleet.drift import FleetDrift, advance_watch, judge_fleet
-from edgetrain.fleet.histograms import hide_small_groups
-from edgetrain.prediction.answers import Answers
-from edgetrain.prediction.encoders import EncodedInputs, Inputs
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.refusals import name_request_option
-from edgetrain.support.array_types import Array
-from edgetrain.tables.table import table_of_frame
+from edgetrain.federated.fleet.drift import FleetDrift, advance_watch, judge_fleet
+from edgetrain.federated.fleet.histograms import hide_small_groups
+from edgetrain.inputs.encoders import EncodedInputs, Inputs
+from edgetrain.inputs.refusals import name_request_option
+from edgetrain.inputs.tables.table import table_of_frame
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.predictor import Predictor
 
 #: The columns of the device and of the label.
 TABLES: Final = {"houses": ("zipcode", "price"), "wisdm": ("user", "activity")}

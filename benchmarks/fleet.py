@@ -32,26 +32,26 @@ from benchmarks.tables import Table, add_write_option, say
 from edgetrain import keys
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.identity import device_key
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.training import RETRY_SECONDS
 from edgetrain.contracts import Availability, RunRow, SealedRound, TensorSpec, Ticket, UpdateOffer
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.identity import device_key
-from edgetrain.device.running import Pauses
-from edgetrain.device.training import RETRY_SECONDS
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.stores.base import read_record
-from edgetrain.stores.fleet.enrolling import enrol
-from edgetrain.stores.starting import start_or_resume
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.fleet.enrolling import enrol
+from edgetrain.server.state.starting import start_or_resume
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

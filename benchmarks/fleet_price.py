@@ -1,6 +1,6 @@
 """Estimate the cost on AWS of an idle fleet: `python -m benchmarks.fleet_price [--devices 1000] [--detectors | --both] [--json]`.
 
-No cloud is needed: list prices (`edgetrain/reporting/prices.py`), without any free tier, are multiplied by what the requests use. The
+No cloud is needed: list prices (`edgetrain/server/reports/prices.py`), without any free tier, are multiplied by what the requests use. The
 result is compared with a fleet whose devices ask every 30 seconds. Intervals, caches and samples are those of the code. Durations and
 sizes are assumptions, which are printed with the figures.
 """
@@ -16,13 +16,13 @@ from rich.console import Console
 from rich.table import Table
 
 from edgetrain import limits
-from edgetrain.api.rounds import pacing
-from edgetrain.api.routes.base import SMALL_MB
-from edgetrain.device.api import SPARE_SECONDS
-from edgetrain.device.http import MAX_IDLE_SECONDS
-from edgetrain.fleet.pace import COUNTED_SECONDS, RENEWED_SECONDS, SAMPLE
-from edgetrain.fleet.sleep import compute_idle_pause
-from edgetrain.reporting import prices
+from edgetrain.clients.device.api import SPARE_SECONDS
+from edgetrain.clients.device.http import MAX_IDLE_SECONDS
+from edgetrain.federated.fleet.pace import COUNTED_SECONDS, RENEWED_SECONDS, SAMPLE
+from edgetrain.federated.fleet.sleep import compute_idle_pause
+from edgetrain.server.api.rounds import pacing
+from edgetrain.server.api.routes.base import SMALL_MB
+from edgetrain.server.reports import prices
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "devices.md"

@@ -25,13 +25,13 @@ from sklearn.model_selection import GridSearchCV
 
 from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import backbones, keys
+from edgetrain.common.quiet import quiet
 from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.images.class_folders import IMAGE_FILES
 from edgetrain.datasets.images.networks import PRETRAINED_SIDE, choose_pretrained_side
 from edgetrain.datasets.splits import Split
-from edgetrain.detection.examples import example_of
-from edgetrain.inputs.images.class_folders import IMAGE_FILES
-from edgetrain.runtime.frozen_model import FrozenModel
-from edgetrain.tasks.silence import quiet
+from edgetrain.inputs.images.resizing import example_of
+from edgetrain.models.runtime.frozen_model import FrozenModel
 
 CLIENTS: Final = 5
 MANY_CLIENTS: Final = 20

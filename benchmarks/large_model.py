@@ -30,7 +30,7 @@ from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.logs import log_groups
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.starting import start_or_resume
+from edgetrain.server.state.starting import start_or_resume
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.partition import Split

@@ -19,10 +19,10 @@ from benchmarks.boosted_trees import pool, read_split
 from benchmarks.image_classes import compute_features
 from benchmarks.public_tables import REAL_CLIENTS, TABLES
 from benchmarks.tables import add_write_option, markdown, show
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.linear.learner import LinearLearner
-from edgetrain.support.array_types import Array
 
 #: No rule was chosen on the last two.
 MEASURED_TABLES: Final = ("wisdm", "pendigits", "magic")

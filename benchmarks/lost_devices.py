@@ -21,11 +21,6 @@ from moto import mock_aws
 from benchmarks.fleet import made_up
 from benchmarks.tables import Table, add_write_option, say
 from edgetrain import keys, limits
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.add_heartbeat import add_heartbeat
-from edgetrain.api.rounds.add_update import add_update
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.contracts import (
     ClientSettings,
     Heartbeat,
@@ -40,10 +35,15 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import RequestRefused
 from edgetrain.federated import invitations, weights
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.folder import FolderStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
+from edgetrain.server.api.rounds.add_update import add_update
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.storage.folder import FolderStore
+from edgetrain.storage.rows import TableRows
 
 TASK, RUN, TABLE = "toy", "run", "state"
 MEDIAN_SECONDS, SIGMA = 31, 0.8

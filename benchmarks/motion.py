@@ -21,10 +21,10 @@ from sklearn.ensemble import RandomForestClassifier
 import edgetrain
 from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.inputs.logs.source import LogSource
-from edgetrain.support.array_types import Array
+from edgetrain.common.array_types import Array
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.logs.source import LogSource
+from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.tasks.registry import get_task_lazily
 
 PUBLISHED: Final = [f"person-{number:02}" for number in (2, 4, 9, 10, 12, 13, 18, 20, 24)]

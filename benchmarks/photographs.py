@@ -26,6 +26,7 @@ from pycocotools.cocoeval import COCOeval
 from benchmarks.devices import round_printer, train_on_devices
 from benchmarks.tables import Cells, add_write_option
 from edgetrain import DataOptions, keys
+from edgetrain.common.quiet import quiet
 from edgetrain.datasets.boxes.checks import encode_objects
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.formats import COCO as COCO_FORMAT
@@ -33,18 +34,17 @@ from edgetrain.datasets.boxes.formats import VOC, YOLO, find_formats
 from edgetrain.datasets.boxes.images import AnnotatedImage, ImageCollection, ImageSource
 from edgetrain.datasets.boxes.voc import VocFolder
 from edgetrain.datasets.boxes.yolo import YoloFolder
-from edgetrain.detection.baselines import constant_boxes
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.images import read_image, resize
-from edgetrain.detection.model_choice import DINOV2, LARGE, PRETRAINED
+from edgetrain.datasets.from_options import choose_hold_out
 from edgetrain.errors import DataFileInvalid
-from edgetrain.runtime.detector import Detector
-from edgetrain.sdk.data.sources import choose_hold_out
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.detection.baselines import constant_boxes
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.model_choice import DINOV2, LARGE, PRETRAINED
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin.detection import SMALL
 from edgetrain.tasks.registry import get_task
-from edgetrain.tasks.silence import quiet
 from training_jobs.local import train_locally
 
 TASK: Final = get_task("detection")

@@ -13,11 +13,11 @@ from typing import Any, Final
 
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
-from edgetrain.reporting.planning import durations
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
+from edgetrain.server.reports.planning import durations
 
 TASK: Final = "digits"
 CLIENTS: Final = (10, 10, 20, 5, 40)

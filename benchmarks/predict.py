@@ -24,11 +24,11 @@ from benchmarks.detect import WARM_UP, Api, play
 from benchmarks.tables import markdown
 from benchmarks.trees import Tree
 from edgetrain.cli.demos.photographs import photograph
-from edgetrain.prediction.encoders import CSV
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import JSON, read_body
+from edgetrain.common.reporter import SILENT
+from edgetrain.inputs.encoders import CSV
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import JSON, read_body
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 
 TASK: Final = "pumps"
 ROWS: Final = 1_000

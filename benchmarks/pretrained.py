@@ -22,8 +22,8 @@ from pycocotools.cocoeval import COCOeval
 
 from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
-from edgetrain.detection.images import read_image
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.models.converted_detr import detr_files
 from edgetrain.tasks.builtin.objects import pretrained_files
 

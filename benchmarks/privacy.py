@@ -28,10 +28,10 @@ from rich.table import Table
 import edgetrain
 from benchmarks.peers import PEERS, ROOT, python_of
 from edgetrain import keys
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.datasets.synthetic.writers import GeneratedWriters
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.federated.privacy.accounting import calibrate_noise
 from edgetrain.federated.weights import decode
 from edgetrain.tasks.builtin.digits import Digits

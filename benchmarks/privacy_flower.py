@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.support.array_types import Float32
+from edgetrain.common.array_types import Float32
 
 Int32 = npt.NDArray[np.int32]
 

@@ -27,7 +27,7 @@ from edgetrain.contracts import ClientBatch, SealedRound
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.logs import log_groups
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 
 #: State of the state machine -> the state whose function does its work; the others have a function with their own name.
 INSIDE: Final = {"TrainClients": "TrainClient", "AggregateUpdates": "AggregateTile"}

@@ -24,12 +24,12 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
 import edgetrain
+from edgetrain.common.options import flag
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
+from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.owners import client_ids, divide_rows
-from edgetrain.datasets.sides import Sides
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.sdk.data.sources import choose_hold_out, open_named_tables
+from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
-from edgetrain.support.options import flag
 
 CLIENTS: Final = 10
 #: A larger test set, so that it has some rows of the rare classes.

@@ -23,7 +23,7 @@ import numpy.typing as npt
 
 from benchmarks.networks import resnet8
 from benchmarks.peers import ROOT
-from edgetrain.support.array_types import Float32
+from edgetrain.common.array_types import Float32
 
 HOME: Final = ROOT / "build" / "benchmarks" / "round"
 CNN, RESNET8 = "cnn", "resnet8"

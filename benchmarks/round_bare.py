@@ -25,7 +25,7 @@ import tensorflow as tf  # noqa: E402
 from benchmarks.networks import resnet8  # noqa: E402
 from benchmarks.reference_work import BATCH, LEARNING_RATE, RESNET8, SHAPES, Work, weights_of  # noqa: E402
 from benchmarks.round_reports import print_report  # noqa: E402
-from edgetrain.support.array_types import Float32  # noqa: E402
+from edgetrain.common.array_types import Float32  # noqa: E402
 
 IMPORT_SECONDS = time.perf_counter() - BEGAN
 

@@ -27,8 +27,8 @@ import psutil
 import edgetrain
 from benchmarks.round_reports import DROPPED
 from benchmarks.tables import Table, add_write_option
+from edgetrain.common.array_types import Float32
 from edgetrain.sdk.runs.documents import RoundDocument
-from edgetrain.support.array_types import Float32
 
 Examples = tuple[Float32, npt.NDArray[Any]]
 

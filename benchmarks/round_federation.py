@@ -39,7 +39,7 @@ from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.runs.records import failure, read_run
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.starting import StartedRun, start_or_resume
+from edgetrain.server.state.starting import StartedRun, start_or_resume
 from edgetrain.tasks.base import Examples, Task
 
 if TYPE_CHECKING:

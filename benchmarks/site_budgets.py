@@ -21,16 +21,16 @@ import pandas as pd
 import edgetrain
 from benchmarks.example_privacy import HEART, HEART_LABEL, HOSPITALS, Rows
 from edgetrain import keys
-from edgetrain.checks.client_settings import settings_of_run
-from edgetrain.checks.site_needs import needs_of
+from edgetrain.clients.site.declaring import declaration_of
 from edgetrain.contracts import ClientSettings, DataIndex, ExampleUses, RunDefaults, RunInput, SitePolicy, Spent
+from edgetrain.datasets.tables.propose import source_from_bounds
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.planning import plan_example_privacy
 from edgetrain.federated.protocol.assignment import make_client_rng
 from edgetrain.federated.schedules import compute_rate_factor
-from edgetrain.inputs.tables.propose import source_from_bounds
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.site.declaring import declaration_of
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.server.validation.client_settings import settings_of_run
+from edgetrain.server.validation.site_needs import needs_of
 from edgetrain.tasks.base import columns_of
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task

@@ -22,16 +22,16 @@ from sklearn.model_selection import LeaveOneGroupOut, cross_val_score
 
 from benchmarks.tables import add_write_option, markdown, say, show
 from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import TaskSpec
+from edgetrain.datasets.audio.source import FILES
 from edgetrain.datasets.class_layout import Sorted, find_layout
 from edgetrain.inputs.audio.encode import encode_file
-from edgetrain.inputs.audio.source import FILES
 from edgetrain.inputs.audio.spec import RATE, Sound
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.examples import InputOrigin
-from edgetrain.runtime.frozen_model import FrozenModel
-from edgetrain.support.array_types import Array
-from edgetrain.tasks.silence import quiet
+from edgetrain.models.runtime.frozen_model import FrozenModel
 
 #: A disturbed clip is moved by up to 0.2 s, and has white noise 30 dB below its peak.
 SHIFT, NOISE = RATE // 5, 0.03

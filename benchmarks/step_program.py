@@ -13,8 +13,8 @@ from benchmarks.step_turns import BATCH, RATE, SEED, Loaded, Work, serve
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec
 from edgetrain.federated import weights
-from edgetrain.runtime.engines import engine_of
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.engines import engine_of
+from edgetrain.models.runtime.training_program import TrainingProgram
 
 SETTINGS: Final = ClientSettings(epochs=1, batch_size=BATCH, optimizer="sgd", learning_rate=RATE)
 Weights = Mapping[str, np.ndarray[Any, np.dtype[np.float32]]]

@@ -12,8 +12,8 @@ from benchmarks.step_program import program_in, weights_in
 from benchmarks.step_turns import alternately, timed
 from edgetrain.contracts import ClientSettings
 from edgetrain.contracts.privacy.examples import ExamplePrivacy
-from edgetrain.runtime.engines import engine_of
-from edgetrain.runtime.steps import Correction
+from edgetrain.models.runtime.engines import engine_of
+from edgetrain.models.runtime.steps import Correction
 
 ROUNDS: Final = 25
 STEPS: Final = 60

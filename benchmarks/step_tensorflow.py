@@ -12,7 +12,7 @@ import numpy as np
 
 from benchmarks.step_program import noise, weights_in
 from benchmarks.step_turns import BATCH, RATE, SEED, Loaded, Work, serve
-from edgetrain.tasks.silence import quiet
+from edgetrain.common.quiet import quiet
 
 with quiet():
     import keras

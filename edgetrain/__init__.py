@@ -6,19 +6,18 @@ The names in `__all__`, and what they reach, are the Python API (docs/python.md)
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
+from edgetrain.common.systems import refuse_other_systems
+from edgetrain.common.usage_reports import disable_usage_reports
 from edgetrain.moved import accept_earlier_names
-from edgetrain.support.systems import refuse_other_systems
-from edgetrain.support.usage_reports import disable_usage_reports
 
 if TYPE_CHECKING:
     from edgetrain import contracts, datasets, errors, inputs, tables
-    from edgetrain.checks.run_options import RunOptions
     from edgetrain.contracts import ClientSettings, TensorSpec
     from edgetrain.contracts.learners import Linear, Trees
+    from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.sources import ClientPart, ClientSource
-    from edgetrain.runtime.trainers.flower import from_flower
+    from edgetrain.models.runtime.trainers.flower import from_flower
     from edgetrain.sdk.connecting import connect, down, up
-    from edgetrain.sdk.data.options import DataOptions
     from edgetrain.sdk.data.partitions import partition
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
@@ -29,6 +28,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.simulation.simulate import simulate
     from edgetrain.sdk.sites.owner import Site, new_site, open_site
     from edgetrain.sdk.tasks.updating import update_task
+    from edgetrain.server.validation.run_options import RunOptions
     from edgetrain.tasks import backbones
     from edgetrain.tasks.base import Examples, Task
     from edgetrain.tasks.builtin.large_photographs import LargePhotographDetection
@@ -97,8 +97,8 @@ _MODULES: Final = {
     "new_site": "sdk.sites.owner",
     "open_site": "sdk.sites.owner",
     "Result": "sdk.runs.results",
-    "DataOptions": "sdk.data.options",
-    "RunOptions": "checks.run_options",
+    "DataOptions": "datasets.options",
+    "RunOptions": "server.validation.run_options",
     "LocalDetector": "sdk.detection.public",
     "draw": "sdk.detection.public",
     "generate_scene": "sdk.detection.public",
@@ -114,7 +114,7 @@ _MODULES: Final = {
     "ClientPart": "datasets.sources",
     "update_task": "sdk.tasks.updating",
     "get_task": "tasks.registry",
-    "from_flower": "runtime.trainers.flower",
+    "from_flower": "models.runtime.trainers.flower",
 }
 _SUBMODULES: Final = {
     "backbones": "tasks.backbones",

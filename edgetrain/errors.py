@@ -257,7 +257,7 @@ class WrongNumExamples(UpdateRefused):
 
 
 class RequestRefused(PermanentError):
-    """The request is invalid. `code` identifies the error for programs, and determines the status (edgetrain/api/refusals.py)."""
+    """The request is invalid. `code` identifies the error for programs, and determines the status (edgetrain/server/api/refusals.py)."""
 
     def __init__(
         self, message: str, *, code: str, retry_after: int | None = None, headers: dict[str, str] | None = None

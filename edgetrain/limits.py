@@ -69,7 +69,7 @@ UPLOAD_SETBACKS: Final = 1  # how often the API may ask again for bytes that it 
 JOINED_BYTES_A_SECOND: Final = 25_000_000  # a careful rate at which a function reads, checks and stores parts
 
 # A training process caches the features of frozen layers in memory up to the first size, and on disk up to the second
-# (edgetrain.runtime.features).
+# (edgetrain.models.runtime.features).
 KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 FEATURES_DISK_SHARE: Final = 0.75  # of the free space in the folder for temporary files
@@ -231,7 +231,7 @@ STAGE_DISTANCE: Final = 0.1  # of the answers, from which a stage halts
 MAX_SCHEDULE_SECONDS: Final = 366 * 86_400  # between two attempts
 MAX_BUDGET_DOLLARS: Final = 1e6  # of a run, and of a schedule's month
 MAX_COMPARING_DEVICES: Final = 100  # that measure both versions for a schedule
-# Counts of a version's input and answers. The distances are those of `edgetrain.fleet.histograms`.
+# Counts of a version's input and answers. The distances are those of `edgetrain.federated.fleet.histograms`.
 MAX_BIN: Final = 128
 MAX_HISTOGRAMS: Final = 256
 MAX_COUNTS_BYTES: Final = 64 * KIB  # a row of the state table holds four, and has at most 400 KB

@@ -1,17 +1,23 @@
 """Keep imports of moved modules working: an earlier name is another name of the same module."""
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Final
 
-#: Earlier name -> today's name, for what the manual or a notebook has shown. A package's entry covers its modules.
+#: Earlier name -> today's name. A package's row covers those of its modules that have no row of their own.
 MOVED: Final = {
-    "edgetrain.cli.drawing": "edgetrain.detection.drawing",
+    "edgetrain.api": "edgetrain.server.api",
+    "edgetrain.carrying": "edgetrain.models.warm_start",
+    "edgetrain.cdk": "edgetrain.deployment.constructs",
+    "edgetrain.central_steps": "edgetrain.server.central",
+    "edgetrain.checks": "edgetrain.server.validation",
+    "edgetrain.checks.sentences": "edgetrain.common.text.validation_errors",
+    "edgetrain.cli.drawing": "edgetrain.models.detection.drawing",
     "edgetrain.client.boxes": "edgetrain.sdk.detection.boxes",
     "edgetrain.client.connection": "edgetrain.sdk.cloud.connection",
     "edgetrain.client.federation": "edgetrain.sdk.cloud.federation",
@@ -23,48 +29,172 @@ MOVED: Final = {
     "edgetrain.client.trainings": "edgetrain.sdk.runs.trainings",
     "edgetrain.datasets.client_files": "edgetrain.datasets.arrays.client_files",
     "edgetrain.datasets.generated": "edgetrain.datasets.synthetic.writers",
+    "edgetrain.datasets.image_sides": "edgetrain.datasets.holdout.image_sides",
+    "edgetrain.datasets.known_sides": "edgetrain.datasets.holdout.known_sides",
+    "edgetrain.datasets.neighbours": "edgetrain.datasets.holdout.neighbours",
+    "edgetrain.datasets.new_clients": "edgetrain.datasets.holdout.new_clients",
+    "edgetrain.datasets.overlap": "edgetrain.datasets.holdout.overlap",
     "edgetrain.datasets.pictures": "edgetrain.datasets.boxes.images",
     "edgetrain.datasets.scenes": "edgetrain.datasets.synthetic.scenes",
-    "edgetrain.detection.pictures": "edgetrain.detection.images",
+    "edgetrain.datasets.sides": "edgetrain.datasets.holdout.sides",
+    "edgetrain.datasets.tabular": "edgetrain.datasets.tables",
+    "edgetrain.datasets.tabular.source": "edgetrain.datasets.tables.rows",
+    "edgetrain.datasets.train_test_split": "edgetrain.datasets.holdout.train_test_split",
+    "edgetrain.datasets.whole_clients": "edgetrain.datasets.holdout.whole_clients",
+    "edgetrain.deployment.copies": "edgetrain.common.application.copies",
+    "edgetrain.deployment.files": "edgetrain.common.application.files",
+    "edgetrain.deployment.node": "edgetrain.common.application.node",
+    "edgetrain.deployment.npm": "edgetrain.common.application.npm",
+    "edgetrain.deployment.places": "edgetrain.common.application.places",
+    "edgetrain.deployment.sources": "edgetrain.common.application.sources",
+    "edgetrain.detection": "edgetrain.models.detection",
+    "edgetrain.detection.examples": "edgetrain.inputs.images.resizing",
+    "edgetrain.detection.images": "edgetrain.inputs.images.decoding",
+    "edgetrain.detection.photographs": "edgetrain.inputs.images.photographs",
+    "edgetrain.detection.pictures": "edgetrain.inputs.images.decoding",
+    "edgetrain.detection.structure": "edgetrain.inputs.images.structure",
+    "edgetrain.detection.verdicts": "edgetrain.models.evaluation.detectors",
+    "edgetrain.device": "edgetrain.clients.device",
+    "edgetrain.fleet": "edgetrain.federated.fleet",
+    "edgetrain.history": "edgetrain.server.history",
+    "edgetrain.inputs.arrays.source": "edgetrain.datasets.arrays.source",
+    "edgetrain.inputs.audio.augmenting": "edgetrain.datasets.audio.augmenting",
+    "edgetrain.inputs.audio.propose": "edgetrain.datasets.audio.propose",
+    "edgetrain.inputs.audio.source": "edgetrain.datasets.audio.source",
+    "edgetrain.inputs.audio.survey": "edgetrain.datasets.audio.survey",
+    "edgetrain.inputs.images.class_folders": "edgetrain.datasets.images.class_folders",
+    "edgetrain.inputs.images.propose": "edgetrain.datasets.images.propose",
+    "edgetrain.inputs.images.source": "edgetrain.datasets.images.source",
+    "edgetrain.inputs.images.task_files": "edgetrain.datasets.images.task_files",
+    "edgetrain.inputs.logs.labelled": "edgetrain.datasets.logs.labelled",
+    "edgetrain.inputs.logs.propose": "edgetrain.datasets.logs.propose",
+    "edgetrain.inputs.logs.source": "edgetrain.datasets.logs.source",
+    "edgetrain.inputs.logs.survey": "edgetrain.datasets.logs.survey",
+    "edgetrain.inputs.tables.propose": "edgetrain.datasets.tables.propose",
+    "edgetrain.inputs.tables.source": "edgetrain.datasets.tables.source",
+    "edgetrain.inputs.training": "edgetrain.datasets.kinds",
+    "edgetrain.judging": "edgetrain.models.evaluation",
+    "edgetrain.lambda_entry": "edgetrain.deployment.handlers",
     "edgetrain.local": "edgetrain.deployment",
+    "edgetrain.operations": "edgetrain.server.operations",
+    "edgetrain.owner": "edgetrain.clients.shared",
+    "edgetrain.prediction": "edgetrain.models.inference",
+    "edgetrain.prediction.bounds": "edgetrain.inputs.bounds",
+    "edgetrain.prediction.encoders": "edgetrain.inputs.encoders",
+    "edgetrain.prediction.refusals": "edgetrain.inputs.refusals",
+    "edgetrain.reporting": "edgetrain.server.reports",
+    "edgetrain.rounds": "edgetrain.server.rounds",
+    "edgetrain.runtime": "edgetrain.models.runtime",
+    "edgetrain.runtime.examples": "edgetrain.inputs.arrays.examples",
+    "edgetrain.runtime.label_arrays": "edgetrain.inputs.arrays.label_arrays",
+    "edgetrain.sdk.data.builtin_data": "edgetrain.datasets.builtin_data",
+    "edgetrain.sdk.data.formats": "edgetrain.datasets.formats",
+    "edgetrain.sdk.data.options": "edgetrain.datasets.options",
+    "edgetrain.sdk.data.public_values": "edgetrain.datasets.public_values",
+    "edgetrain.sdk.data.sources": "edgetrain.datasets.from_options",
     "edgetrain.sdk.public.devices": "edgetrain.sdk.fleet.public",
     "edgetrain.sdk.public.models": "edgetrain.sdk.models.public",
     "edgetrain.sdk.public.privacy": "edgetrain.sdk.privacy.public",
     "edgetrain.sdk.public.sites": "edgetrain.sdk.sites.public",
+    "edgetrain.sdk.reporter": "edgetrain.common.reporter",
+    "edgetrain.sdk.tasks.editing": "edgetrain.datasets.task_editing",
+    "edgetrain.sdk.tasks.with_trees": "edgetrain.datasets.tables.with_trees",
+    "edgetrain.site": "edgetrain.clients.site",
+    "edgetrain.stores": "edgetrain.server.state",
+    "edgetrain.stores.aws_clients": "edgetrain.storage.aws_clients",
+    "edgetrain.stores.base": "edgetrain.storage.base",
+    "edgetrain.stores.client_states": "edgetrain.storage.client_states",
+    "edgetrain.stores.executions": "edgetrain.storage.executions",
+    "edgetrain.stores.failures": "edgetrain.storage.failures",
+    "edgetrain.stores.folder": "edgetrain.storage.folder",
+    "edgetrain.stores.packed_folder": "edgetrain.storage.packed_folder",
+    "edgetrain.stores.packed_lists": "edgetrain.storage.packed_lists",
+    "edgetrain.stores.parts": "edgetrain.storage.parts",
+    "edgetrain.stores.rows": "edgetrain.storage.rows",
+    "edgetrain.stores.s3": "edgetrain.storage.s3",
+    "edgetrain.support": "edgetrain.common",
+    "edgetrain.tables": "edgetrain.inputs.tables",
+    "edgetrain.tasks.backbone_table": "edgetrain.tasks.pretrained.table",
     "edgetrain.tasks.detection": "edgetrain.tasks.builtin.detection",
+    "edgetrain.tasks.detr": "edgetrain.tasks.pretrained.detr",
     "edgetrain.tasks.digits": "edgetrain.tasks.builtin.digits",
+    "edgetrain.tasks.dinov2": "edgetrain.tasks.pretrained.dinov2",
+    "edgetrain.tasks.efficientnet": "edgetrain.tasks.pretrained.efficientnet",
     "edgetrain.tasks.femnist": "edgetrain.tasks.builtin.femnist",
+    "edgetrain.tasks.half_exports": "edgetrain.tasks.export.half_exports",
+    "edgetrain.tasks.hub": "edgetrain.tasks.pretrained.hub",
+    "edgetrain.tasks.int8": "edgetrain.tasks.export.int8",
+    "edgetrain.tasks.keras_files": "edgetrain.tasks.export.keras_files",
+    "edgetrain.tasks.kernel_grids": "edgetrain.tasks.pretrained.kernel_grids",
+    "edgetrain.tasks.mobilenet": "edgetrain.tasks.pretrained.mobilenet",
+    "edgetrain.tasks.motion": "edgetrain.tasks.pretrained.motion",
+    "edgetrain.tasks.onnx_files": "edgetrain.tasks.export.onnx_files",
+    "edgetrain.tasks.phases": "edgetrain.common.phases",
     "edgetrain.tasks.photographs": "edgetrain.tasks.builtin.photographs",
+    "edgetrain.tasks.pooled_features": "edgetrain.tasks.pretrained.pooled_features",
+    "edgetrain.tasks.rounding": "edgetrain.tasks.pretrained.rounding",
     "edgetrain.tasks.shakespeare": "edgetrain.tasks.builtin.shakespeare",
+    "edgetrain.tasks.silence": "edgetrain.common.quiet",
+    "edgetrain.tasks.whisper": "edgetrain.tasks.pretrained.whisper",
+    "edgetrain.text": "edgetrain.common.text",
 }
-#: Packages whose modules have moved to several others. Each is empty, except for its entries in `MOVED`.
-DISSOLVED: Final = frozenset({"edgetrain.client", "edgetrain.sdk.public"})
+#: Packages whose modules have moved to several others. Each is empty, except for the modules that `MOVED` covers.
+DISSOLVED: Final = frozenset(
+    {
+        "edgetrain.checks",
+        "edgetrain.client",
+        "edgetrain.datasets.tabular",
+        "edgetrain.detection",
+        "edgetrain.prediction",
+        "edgetrain.runtime",
+        "edgetrain.sdk.public",
+        "edgetrain.stores",
+    }
+)
+#: Public names that have stayed. Their rows in `MOVED` cover only the modules below them.
+STAYED: Final = frozenset({"edgetrain.cdk", "edgetrain.tables"})
 
 
-def current_name(name: str) -> str | None:
+def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:
     """Return today's name of a module, or None if it has not moved."""
-    for earlier, current in MOVED.items():
-        if name == earlier or name.startswith(f"{earlier}."):
-            return current + name.removeprefix(earlier)
-    return None
+    if name in STAYED:
+        return None
+    earlier = name
+    while earlier and earlier not in moved:
+        earlier = earlier.rpartition(".")[0]
+    if not earlier:
+        return None
+    current = moved[earlier] + name.removeprefix(earlier)
+    return find_current_name(current, moved) or current
 
 
 class _MovedModules(MetaPathFinder, Loader):
     """Imports a module by its earlier name."""
+
+    def __init__(self, moved: Mapping[str, str]) -> None:
+        self._moved = moved
 
     def find_spec(
         self, fullname: str, _path: Sequence[str] | None = None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
         if fullname in DISSOLVED:
             return ModuleSpec(fullname, self, is_package=True)
-        current = current_name(fullname)
-        return None if current is None or find_spec(current) is None else ModuleSpec(fullname, self)
+        current = find_current_name(fullname, self._moved)
+        if current is None or find_spec(current) is None:
+            return None
+        return ModuleSpec(fullname, self)
 
     def exec_module(self, module: ModuleType) -> None:
         if module.__name__ not in DISSOLVED:
-            sys.modules[module.__name__] = import_module(str(current_name(module.__name__)))
+            sys.modules[module.__name__] = import_module(str(find_current_name(module.__name__, self._moved)))
+
+    def get_code(self, fullname: str) -> CodeType:
+        """Return the code that `python -m` executes for an earlier name: it runs today's module as the main program."""
+        current = find_current_name(fullname, self._moved)
+        source = f"import runpy; runpy.run_module({current!r}, run_name='__main__', alter_sys=True)"
+        return compile(source, f"<{fullname}>", "exec")
 
 
-def accept_earlier_names() -> None:
-    """Let `import` find the modules of `MOVED`."""
-    sys.meta_path.insert(0, _MovedModules())
+def accept_earlier_names(moved: Mapping[str, str] = MOVED) -> None:
+    """Let `import` and `python -m` find modules by their earlier names."""
+    sys.meta_path.insert(0, _MovedModules(moved))

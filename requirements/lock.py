@@ -40,7 +40,7 @@ def main() -> int:
         compile_lock(lock, "--constraint", str(DEV_LOCK), str(lock.with_suffix(".in")), *more)
     wheels = {architecture: aws_wheels(architecture) for architecture in ARCHITECTURES}
     (HERE / "layer-wheels.json").write_text(json.dumps(wheels, indent=2) + "\n")
-    run([sys.executable, "-m", "edgetrain.deployment.node", "npm", "install", "--package-lock-only"])
+    run([sys.executable, "-m", "edgetrain.common.application.node", "npm", "install", "--package-lock-only"])
     return 0
 
 

@@ -8,11 +8,11 @@ from typing import Any, Self
 from aws_cdk import App, CfnOutput
 
 from edgetrain import limits
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.naming import NEXT_STEP, PREFIX_VARIABLE, SITE_STACK, checked_prefix, prefix_of
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import TARGET_VARIABLE, Target, make_target
 from edgetrain.errors import UsageError
-from edgetrain.support.function_memory import FunctionMemory
 from stacks import nag
 from stacks.central import CentralStack
 from stacks.central_settings import CentralSettings

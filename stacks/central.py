@@ -10,18 +10,18 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys, limits
-from edgetrain.cdk.container_image import ContainerImage
-from edgetrain.cdk.encryption_key import allow_output_encryption
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import to_folder_name
-from edgetrain.cdk.rounds import READS_BUDGETS
-from edgetrain.cdk.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
-from edgetrain.cdk.state_functions import StateSpec, create_state_functions
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.key_patterns import DELETED_VERSIONS
+from edgetrain.deployment.constructs.container_image import ContainerImage
+from edgetrain.deployment.constructs.encryption_key import allow_output_encryption
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.rounds import READS_BUDGETS
+from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
+from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
-from edgetrain.support.grants import Access, Objects, Rows
-from edgetrain.support.key_patterns import DELETED_VERSIONS
 from stacks.central_settings import CentralSettings
 from stacks.constructs.central_workflow import CentralFunctions, CentralWorkflow
 from stacks.constructs.notebook_instance import NotebookInstance

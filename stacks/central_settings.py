@@ -6,8 +6,8 @@ from typing import Final, Self
 
 from constructs import Node
 
-from edgetrain.cdk.container_image import IMAGE_URI
-from edgetrain.central_steps.instances import has_gpus
+from edgetrain.deployment.constructs.container_image import IMAGE_URI
+from edgetrain.server.central.instances import has_gpus
 from stacks.packaging.notebooks import check_notebooks
 from stacks.serving import INSTANCE_TYPE
 from stacks.settings import read_matching_setting

@@ -13,13 +13,13 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct, Node
 
 from edgetrain import limits
-from edgetrain.api.routes.base import ApiRoute
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.storage import Storage
 from edgetrain.contracts.scopes import written
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
+from edgetrain.server.api.routes.base import ApiRoute
 from stacks.constructs.fleet_watch import create_fleet_watch
 from stacks.constructs.http_api import HttpApi, Route
 from stacks.constructs.promotion_workflow import PromotionWorkflow

@@ -5,11 +5,11 @@ from pathlib import Path
 from aws_cdk import CfnOutput, Stack
 from constructs import Construct
 
-from edgetrain.cdk.rounds import DEFAULT_MEMORY, Rounds
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.deployment.constructs.rounds import DEFAULT_MEMORY, Rounds
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
-from edgetrain.support.function_memory import FunctionMemory
 from stacks.project import LAMBDAS
 
 

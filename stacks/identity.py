@@ -9,11 +9,11 @@ from aws_cdk import Aws, CfnOutput, Duration, Fn, RemovalPolicy, Stack
 from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
-from edgetrain.cdk.nag import acknowledge
-from edgetrain.cdk.physical_names import get_short_stack_id
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES
+from edgetrain.deployment.constructs.nag import acknowledge
+from edgetrain.deployment.constructs.physical_names import get_short_stack_id
 from edgetrain.errors import UsageError
 from stacks.settings import read_matching_setting
 

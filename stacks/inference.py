@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 from aws_cdk import CfnOutput, Stack
 from constructs import Construct
 
-from edgetrain.api.messages import Labels
-from edgetrain.cdk.container_image import ContainerImage
-from edgetrain.cdk.served_endpoint import TARGET, ServedEndpoint
-from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.constructs.container_image import ContainerImage
+from edgetrain.deployment.constructs.served_endpoint import TARGET, ServedEndpoint
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
+from edgetrain.server.api.messages import Labels
 from stacks.packaging.serving import ServingArtifacts
 from stacks.references import keep_earlier_outputs, look_up
 from stacks.serving import Serving

@@ -11,14 +11,14 @@ from aws_cdk import aws_kms as kms
 from constructs import Construct, Node
 
 from edgetrain import limits
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.grants import Access
 from edgetrain.contracts import MIN_MASKED
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
-from edgetrain.support.grants import Access
 from stacks.project import LAMBDAS
 from stacks.settings import read_integer_setting, read_matching_setting
 

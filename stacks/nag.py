@@ -1,4 +1,4 @@
-"""Run cdk-nag in every synthesis. `edgetrain.cdk.nag` records the exceptions."""
+"""Run cdk-nag in every synthesis. `edgetrain.deployment.constructs.nag` records the exceptions."""
 
 from aws_cdk import Validations
 from cdk_nag import AwsSolutionsChecks

@@ -1,8 +1,8 @@
-"""`python -m stacks.node` is `python -m edgetrain.deployment.node`, which earlier manuals have shown under this name."""
+"""`python -m stacks.node` is `python -m edgetrain.common.application.node`, which earlier manuals have shown under this name."""
 
 import sys
 
-from edgetrain.deployment.node import main
+from edgetrain.common.application.node import main
 
 if __name__ == "__main__":
     sys.exit(main(sys.argv[1:]))

@@ -18,9 +18,9 @@ from typing import Any, Final
 from aws_cdk import App
 
 from edgetrain import keys, limits
-from edgetrain.cdk.container_image import IMAGE_URI
-from edgetrain.cdk.served_endpoint import DEFAULT_MEMORY_MB, Capacity
 from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.deployment.constructs.container_image import IMAGE_URI
+from edgetrain.deployment.constructs.served_endpoint import DEFAULT_MEMORY_MB, Capacity
 from edgetrain.errors import UsageError
 from stacks.settings import read_matching_setting
 

@@ -10,13 +10,13 @@ from aws_cdk import Stack
 from constructs import Construct, Node
 
 from edgetrain.cdk import Site
-from edgetrain.cdk.least_privilege_function import to_lambda_architecture
-from edgetrain.cdk.targets import TARGET_KEY
+from edgetrain.clients.device.identity import is_on_this_machine
+from edgetrain.clients.site.policy_file import POLICY_FILE, policy_of, read_policy
 from edgetrain.contracts import SitePolicy
+from edgetrain.deployment.constructs.least_privilege_function import to_lambda_architecture
+from edgetrain.deployment.constructs.targets import TARGET_KEY
 from edgetrain.deployment.targets import Target
-from edgetrain.device.identity import is_on_this_machine
 from edgetrain.errors import SiteInvalid
-from edgetrain.site.policy_file import POLICY_FILE, policy_of, read_policy
 
 #: The setting's value for the operator's application, in a folder that also has a policy.
 NO_SITE: Final = "none"

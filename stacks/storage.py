@@ -4,8 +4,8 @@ from aws_cdk import CfnOutput, RemovalPolicy, Stack
 from aws_cdk import aws_kms as kms
 from constructs import Construct
 
-from edgetrain.cdk.encryption_key import EncryptionKey
-from edgetrain.cdk.storage import Stores
+from edgetrain.deployment.constructs.encryption_key import EncryptionKey
+from edgetrain.deployment.constructs.storage import Stores
 
 
 class StorageStack(Stack):

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
 
-from edgetrain.tasks import phases
+from edgetrain.common import phases
 from localcloud.moto_app import SETTINGS
 from localcloud.tests.helpers.descriptions import share_service_descriptions
 from localcloud.tests.helpers.signals import let_children_get_signals

@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 from PIL import Image, ImageDraw
 
-from edgetrain.runtime.detector import Detector
+from edgetrain.models.runtime.detector import Detector
 
 #: Split -> the rows of pixels that its images show.
 BANDS: Final = {"train": (0, 158), "test": (158, 303)}

@@ -4,8 +4,8 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from edgetrain.checks.combinations import CONFLICTS
-from edgetrain.checks.unused import UNUSED
+from edgetrain.server.validation.combinations import CONFLICTS
+from edgetrain.server.validation.unused import UNUSED
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "run-input.md"

@@ -4,9 +4,9 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.contracts import RunInput
-from edgetrain.history.facts import CountedRound
-from edgetrain.reporting import prices
-from edgetrain.reporting.costs import CostLine, kept_bytes, lines_of
+from edgetrain.server.history.facts import CountedRound
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.costs import CostLine, kept_bytes, lines_of
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "deploying.md"

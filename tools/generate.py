@@ -8,9 +8,9 @@ from collections.abc import Callable
 from typing import Final
 
 from benchmarks import fleet_price
-from edgetrain.api import openapi
+from edgetrain.common.quiet import quiet
 from edgetrain.sdk import schemas
-from edgetrain.tasks.silence import quiet
+from edgetrain.server.api import openapi
 from notebooks.strip import strip_all
 from tests.helpers.templates import snapshots
 from tools import (

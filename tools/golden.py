@@ -15,12 +15,12 @@ from typing import Any
 import numpy as np
 
 from edgetrain.contracts import DetectorInput, DetectorSpec, SsdAnchors, SsdDecoder
-from edgetrain.detection.anchors import ssd_anchors
-from edgetrain.detection.boxes import best_classes, decode_boxes
-from edgetrain.detection.detections import detections_of
-from edgetrain.detection.images import read_image, resize
-from edgetrain.detection.suppression import suppress
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.detection.anchors import ssd_anchors
+from edgetrain.models.detection.boxes import best_classes, decode_boxes
+from edgetrain.models.detection.detections import detections_of
+from edgetrain.models.detection.suppression import suppress
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.tasks.builtin import objects
 from tools import golden_formats, golden_outliers, golden_predictions, golden_recordings, golden_training
 

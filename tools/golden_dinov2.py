@@ -10,9 +10,9 @@ import numpy as np
 import torch
 from safetensors.numpy import save_file
 
-from edgetrain.detection.examples import example_of
-from edgetrain.tasks.backbone_table import DINOV2
+from edgetrain.inputs.images.resizing import example_of
 from edgetrain.tasks.builtin.objects import golden_image
+from edgetrain.tasks.pretrained.table import DINOV2
 
 FILE: Final = Path(__file__).parents[1] / "tests" / "integration" / "tasks" / "dinov2_by_transformers.safetensors"
 

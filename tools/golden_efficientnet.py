@@ -10,11 +10,11 @@ import numpy as np
 import torch
 from safetensors.numpy import save_file
 
-from edgetrain.detection.examples import example_of
-from edgetrain.tasks.backbone_table import EFFICIENTNET
+from edgetrain.inputs.images.resizing import example_of
 from edgetrain.tasks.builtin.objects import golden_image
-from edgetrain.tasks.efficientnet import FIRST_POOLED_STAGE
-from edgetrain.tasks.hub import HubWeights
+from edgetrain.tasks.pretrained.efficientnet import FIRST_POOLED_STAGE
+from edgetrain.tasks.pretrained.hub import HubWeights
+from edgetrain.tasks.pretrained.table import EFFICIENTNET
 
 FILE: Final = Path(__file__).parents[1] / "tests" / "integration" / "tasks" / "efficientnet_by_timm.safetensors"
 

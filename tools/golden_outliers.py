@@ -6,11 +6,11 @@ import numpy as np
 
 from edgetrain.contracts.tasks import INPUT_KIND, TABLE_COLUMNS
 from edgetrain.inputs import Images, Sound, Windows
-from edgetrain.prediction.counting import Monitor
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.outliers import describe_outliers
-from edgetrain.prediction.references import build_reference
-from edgetrain.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.models.inference.counting import Monitor
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.outliers import describe_outliers
+from edgetrain.models.inference.references import build_reference
 from tools.golden_predictions import Case, spec_of
 
 COLUMNS: Final = Columns(

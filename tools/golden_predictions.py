@@ -13,16 +13,16 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.text.answers import EVERY
 from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
-from edgetrain.prediction.answers import Answers, logits_to_probabilities
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.reading import read_input_file
-from edgetrain.runtime.examples import checked_inputs
-from edgetrain.tables.columns import Category, Column, Columns, Date, Number, Text
-from edgetrain.tables.examples import Form
-from edgetrain.tables.table import Table
-from edgetrain.text.answers import EVERY
+from edgetrain.inputs.arrays.examples import checked_inputs
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.answers import Answers, logits_to_probabilities
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.reading import read_input_file
 
 Case = dict[str, Any]
 PARTS: Final = ("hour", "weekday", "season", "year")

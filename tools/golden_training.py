@@ -19,8 +19,8 @@ from edgetrain.federated import weights
 from edgetrain.federated.bounds import compute_norm
 from edgetrain.federated.protocol.assignment import Assignment, make_client_rng
 from edgetrain.federated.sums.number_format import choose_number_format
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.runtime.updates import make_update
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.updates import make_update
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.builtin.femnist import Femnist

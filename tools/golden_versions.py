@@ -11,9 +11,9 @@ from edgetrain import keys
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.inputs import Sound, Windows
-from edgetrain.prediction.made_up_inputs import make_self_test
-from edgetrain.runtime.frozen_model import LOGITS
-from edgetrain.tables.columns import Category, Columns, Date, Number
+from edgetrain.inputs.tables.columns import Category, Columns, Date, Number
+from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.models.runtime.frozen_model import LOGITS
 from edgetrain.tasks.compiler.converting import frozen_program_of
 from edgetrain.tasks.compiler.freezing import INPUT, NUMBERS, PROBABILITIES
 from tools.golden import FOLDER

@@ -11,7 +11,7 @@ import torch
 from safetensors.numpy import save_file
 
 from edgetrain.inputs.audio.spec import RATE
-from edgetrain.tasks.backbone_table import WHISPER
+from edgetrain.tasks.pretrained.table import WHISPER
 
 FILE: Final = Path(__file__).parents[1] / "tests" / "integration" / "tasks" / "whisper_by_transformers.safetensors"
 

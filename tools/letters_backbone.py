@@ -1,4 +1,4 @@
-"""Train the network of `edgetrain.tasks.backbones.letters`: `python -m tools.letters_backbone edgetrain/tasks/letters.safetensors`.
+"""Train the network of `edgetrain.backbones.letters`: `python -m tools.letters_backbone edgetrain/tasks/pretrained/letters.safetensors`.
 
 The network learns to classify the 62 characters of generated writers, and the program stores its layers without the last one. This
 takes seven minutes on one processor.

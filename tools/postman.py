@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
 
-from edgetrain.deployment.node import command_of, node_environment
+from edgetrain.common.application.node import command_of, node_environment
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
 OPENAPI: Final = DOCS / "openapi.json"

@@ -5,7 +5,7 @@ FROM python:3.13-slim AS base
 ENV PYTHONUNBUFFERED=1
 WORKDIR /opt/program
 
-# Serving: LiteRT and ONNX Runtime, without TensorFlow. edgetrain/deployment/artifacts.py names the packages of each image.
+# Serving: LiteRT and ONNX Runtime, without TensorFlow. edgetrain/common/application/artifacts.py names the packages of each image.
 FROM base AS serve
 COPY requirements/serve.lock requirements/serve.lock
 RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requirements/serve.lock

@@ -10,8 +10,8 @@ import numpy as np
 import tensorflow as tf
 
 from edgetrain import limits
-from edgetrain.detection.views import GENTLE, FixedView, Views
-from edgetrain.support.array_types import Array
+from edgetrain.common.array_types import Array
+from edgetrain.models.detection.views import GENTLE, FixedView, Views
 from edgetrain.tasks.example_identity import hash_contents
 
 #: If features are computed only once, an image has up to this many views (itself and augmented copies), within MAX_TOTAL_VIEWS.

@@ -11,13 +11,13 @@ import safetensors
 import safetensors.numpy
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, DataIndex, TaskSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, TrainingJobInvalid
-from edgetrain.runtime.labels import CHECKS
-from edgetrain.support.array_types import Array
+from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
 from edgetrain.tasks.files.job_archive import use_archive

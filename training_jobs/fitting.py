@@ -9,23 +9,23 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.quality import Findings, Quality
-from edgetrain.detection.baselines import constant_metrics
-from edgetrain.detection.centres import MIN_SCORE
-from edgetrain.detection.findings import findings_in, spread_rows
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
-from edgetrain.prediction.references import sample_reference
-from edgetrain.runtime.metrics.assessing import assess_answers
-from edgetrain.runtime.metrics.evaluation import detections_in, thresholds_for
-from edgetrain.support.array_types import Array
+from edgetrain.models.detection.baselines import constant_metrics
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.detection.findings import findings_in, spread_rows
+from edgetrain.models.inference.references import sample_reference
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.evaluation import detections_in, thresholds_for
 from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.building import licence_files
 from edgetrain.tasks.example_identity import hold_out_rows
-from edgetrain.tasks.silence import quiet
 from training_jobs.channels import BaseVersion
 from training_jobs.checkpoints import Checkpoints, State, compute_job_hash
 from training_jobs.hyperparameters import Hyperparameters
@@ -195,7 +195,7 @@ def fit(
 def _check_publishable(learner: Learner) -> None:
     """Check that the untrained model fits its task, and can be converted to a `model.tflite` that gives the same results."""
     from edgetrain.tasks.compiler.exporting import check_answer
-    from edgetrain.tasks.keras_files import freeze_and_compare
+    from edgetrain.tasks.export.keras_files import freeze_and_compare
 
     check_answer(learner.model, learner.spec)
     if not learner.spec.plan:  # LiteRT has all layers of the engine in C, and already runs the frozen ones
@@ -217,7 +217,7 @@ def _evaluate_trained_model(
     learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: LogLine
 ) -> FitResult:
     """Evaluate the kept weights on the test set, and choose a detector's thresholds. `train` has the training examples' indices."""
-    from edgetrain.tasks.backbone_table import has_later_backbone
+    from edgetrain.tasks.pretrained.table import has_later_backbone
     from edgetrain.tasks.tuning import round_to_half
 
     is_detector, min_score, doubt_score = learner.spec.kind == "detection", MIN_SCORE, None

@@ -37,7 +37,7 @@ class Hyperparameters(BaseModel):
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     #: Whether to train on horizontally flipped images too. Not suitable for text and digits.
     mirror: bool = False
-    #: Whether a detector gets a new, strongly changed view of each image in each epoch (`edgetrain.detection.views`).
+    #: Whether a detector gets a new, strongly changed view of each image in each epoch (`edgetrain.models.detection.views`).
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     #: Whether the model's frozen layers learn too, at a lower rate (`training_jobs.optimizer`).
     tune_backbone: bool = False

@@ -11,19 +11,19 @@ from typing import Any, Final, cast
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.carrying.carry import plan_carry
-from edgetrain.carrying.layers import CannotCarry
+from edgetrain.common.array_types import Array
+from edgetrain.common.cores import usable_cores
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.detection.centres import with_mirrored
-from edgetrain.detection.views import GENTLE, STRONG, FixedView, Views, stacked
 from edgetrain.errors import TrainingJobInvalid
-from edgetrain.prediction.raw_inputs import add_column_names
-from edgetrain.runtime.features import Features, Seen, SharedCache, compute_features
-from edgetrain.runtime.loading import load
-from edgetrain.runtime.metrics.evaluation import scores_of
-from edgetrain.runtime.weighting import weighting_of
-from edgetrain.support.array_types import Array
-from edgetrain.support.cores import usable_cores
+from edgetrain.models.detection.centres import with_mirrored
+from edgetrain.models.detection.views import GENTLE, STRONG, FixedView, Views, stacked
+from edgetrain.models.inference.raw_inputs import add_column_names
+from edgetrain.models.runtime.features import Features, Seen, SharedCache, compute_features
+from edgetrain.models.runtime.loading import load
+from edgetrain.models.runtime.metrics.evaluation import scores_of
+from edgetrain.models.runtime.weighting import weighting_of
+from edgetrain.models.warm_start.carry import plan_carry
+from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler.built_programs import make_input_names_entry

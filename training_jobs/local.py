@@ -15,20 +15,20 @@ from typing import IO, Final
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.common.text.printable import shortened
+from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import TaskSpec, TrainedModel
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.quality import Quality, add_caveats
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
 from edgetrain.federated import weights
-from edgetrain.judging.lacking_classes import name_lacking_classes
-from edgetrain.runtime.frozen import measure
-from edgetrain.support.user_cache import cache_folder
+from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.models.runtime.frozen import measure
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.building import chosen_model
 from edgetrain.tasks.registry import find_task_file, get_task
-from edgetrain.tasks.silence import quiet
-from edgetrain.text.printable import shortened
 from training_jobs.folders import BASE_VARIABLE, FEATURES_VARIABLE, TEST, TRAIN, JobFolders
 from training_jobs.hyperparameters import as_strings
 from training_jobs.local_channels import write_channels

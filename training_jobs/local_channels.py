@@ -6,10 +6,10 @@ from typing import Final
 
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.sources import ClientPart, ClientSource
-from edgetrain.detection.images import PNG, media_type
 from edgetrain.errors import DataFileInvalid
 from edgetrain.federated import weights
-from edgetrain.stores.packed_lists import PackedList, coco_pieces
+from edgetrain.inputs.images.decoding import PNG, media_type
+from edgetrain.storage.packed_lists import PackedList, coco_pieces
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import load_examples
 from training_jobs.channels import IMAGES

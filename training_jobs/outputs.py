@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain import keys
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import Contract, TrainedFile, TrainedModel
 from edgetrain.contracts.single_examples import drop_examples
-from edgetrain.detection.centres import detector_of
 from edgetrain.errors import LayerNotSupported, ProgramInvalid
 from edgetrain.federated import weights
-from edgetrain.prediction.made_up_inputs import make_self_test
-from edgetrain.tasks.silence import quiet
+from edgetrain.models.detection.centres import detector_of
+from edgetrain.models.inference.made_up_inputs import make_self_test
 from training_jobs.fitting import FitResult
 from training_jobs.folders import JobFolders
 
@@ -73,8 +73,8 @@ def write_model_formats(folder: Path, fitted: FitResult, log: Callable[[str], No
     """Write the model as `model.tflite` with its self-test, a training program, a frozen graph, a Keras file and a SavedModel."""
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
-    from edgetrain.tasks.half_exports import export_saved_model, halve_frozen_graph
-    from edgetrain.tasks.keras_files import explain_saving_errors, freeze_and_compare, write_keras_file, written
+    from edgetrain.tasks.export.half_exports import export_saved_model, halve_frozen_graph
+    from edgetrain.tasks.export.keras_files import explain_saving_errors, freeze_and_compare, write_keras_file, written
     from edgetrain.tasks.models import append_activation
 
     model, spec = fitted.model, fitted.spec

@@ -15,9 +15,9 @@ import traceback
 from pathlib import Path
 
 from edgetrain import limits
+from edgetrain.common.gc_tuning import collect_rarely
 from edgetrain.contracts import TrainedModel, TrainingDefaults
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
-from edgetrain.support.gc_tuning import collect_rarely
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.compiler.building import chosen_model
 from training_jobs.channels import Channel, pad_objects, read_base, read_channel, read_task

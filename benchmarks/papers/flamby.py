@@ -21,11 +21,11 @@ import edgetrain
 from benchmarks.papers.cells import DEVIATION, difference, over_seeds
 from benchmarks.papers.trials import TASKS, Store, Trial
 from benchmarks.tables import markdown
+from edgetrain.common.reporter import choose_reporter
 from edgetrain.datasets.public.files import HEART
 from edgetrain.datasets.public.loading import Division, fetch_and_read
 from edgetrain.datasets.public.readers import Owned, read_heart
 from edgetrain.datasets.public.source import PublicSource
-from edgetrain.sdk.reporter import choose_reporter
 
 SEEDS: Final = range(42, 47)
 ROUNDS: Final = 15

@@ -16,8 +16,8 @@ import edgetrain
 from benchmarks.papers.cells import DEVIATION, over_seeds
 from benchmarks.papers.trials import Store, Trial, data_folder
 from benchmarks.tables import markdown
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.reporter import SILENT
 
 SEEDS: Final = (1, 2, 3)
 LAST: Final = 5

@@ -1,6 +1,6 @@
 """The command line. Commands import boto3, TensorFlow and moto only when they run."""
 
-from edgetrain.support.gc_tuning import collect_rarely
+from edgetrain.common.gc_tuning import collect_rarely
 
 
 def main() -> None:

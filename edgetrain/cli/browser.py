@@ -11,8 +11,8 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from edgetrain.common.installation import install_command
 from edgetrain.errors import ExtraMissing
-from edgetrain.support.installation import install_command
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, BrowserType

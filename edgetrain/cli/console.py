@@ -13,8 +13,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TextIO
 
 from edgetrain.cli.advice import completed
-from edgetrain.tasks.phases import on_standard_error
-from edgetrain.text.printable import printable, printable_json
+from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.printable import printable, printable_json
 
 if TYPE_CHECKING:
     from pydantic import BaseModel

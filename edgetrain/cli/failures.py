@@ -3,8 +3,8 @@
 import re
 
 from edgetrain import errors
+from edgetrain.common.installation import install_command
 from edgetrain.errors import EdgetrainError, ExtraMissing
-from edgetrain.support.installation import install_command
 
 DONE, FAILED, USERS_MISTAKE = 0, 1, 2
 

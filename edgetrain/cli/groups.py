@@ -14,7 +14,7 @@ from edgetrain.cli import advice
 from edgetrain.cli.cloud import deployment
 from edgetrain.cli.layout import layout_of, print_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
-from edgetrain.text.paths import from_home
+from edgetrain.common.text.paths import from_home
 
 CONTEXT = {"help_option_names": ["-h", "--help"]}
 

@@ -4,7 +4,7 @@ from typing import Literal
 
 import typer
 
-from edgetrain.text.values import share_of, whole_of
+from edgetrain.common.text.values import share_of, whole_of
 
 
 def share(typed: str | float) -> float:

@@ -1,4 +1,4 @@
-"""Give a command the options of a table that the Python API has, too (`edgetrain.support.options`)."""
+"""Give a command the options of a table that the Python API has, too (`edgetrain.common.options`)."""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -9,11 +9,11 @@ from typing import Annotated, Any, Literal, get_args
 
 import typer
 
-from edgetrain.checks.run_options import OPTIONS, RUN, RunOptions
 from edgetrain.cli.numbers import parse_version, share
-from edgetrain.sdk.data.options import MEASURING, PREDICTING, DataOptions
-from edgetrain.support.options import flag, option_of
-from edgetrain.text.option_groups import INPUT_OPTIONS, NOTATION
+from edgetrain.common.options import flag, option_of
+from edgetrain.common.text.option_groups import INPUT_OPTIONS, NOTATION
+from edgetrain.datasets.options import MEASURING, PREDICTING, DataOptions
+from edgetrain.server.validation.run_options import OPTIONS, RUN, RunOptions
 
 Command = Callable[..., None]
 InputFile = Annotated[

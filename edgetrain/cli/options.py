@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
+from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import STACK_VARIABLE
 from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
-from edgetrain.text.paths import from_home
 
 
 class CloudName(StrEnum):

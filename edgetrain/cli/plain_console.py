@@ -5,7 +5,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from edgetrain.text.printable import printable
+from edgetrain.common.text.printable import printable
 
 
 class PlainConsole(Console):

@@ -7,9 +7,9 @@ from typing import Final, Literal
 import typer
 
 from edgetrain.cli import console
+from edgetrain.clients.site.policy_file import check_epsilon
+from edgetrain.common.text.values import number_of
 from edgetrain.errors import Interrupted, SiteInvalid
-from edgetrain.site.policy_file import check_epsilon
-from edgetrain.text.values import number_of
 
 #: What the question suggests if the invitation proposes nothing.
 USUAL: Final = 8

@@ -1,4 +1,4 @@
-"""The plan of a model: the steps that the engine in C computes (`edgetrain.runtime.native`).
+"""The plan of a model: the steps that the engine in C computes (`edgetrain.models.runtime.native`).
 
 Earlier clients refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not know, although they could
 train it in LiteRT. Such a plan is written into `preprocessing`, where they accept any key. A client that does not know all of its parts

@@ -13,7 +13,7 @@ FROM_ARRAYS: Final = "from_arrays"
 
 #: `InputKind.takes`.
 Takes = str
-#: The formats of a trainer's boxes (`edgetrain.detection.output_formats`).
+#: The formats of a trainer's boxes (`edgetrain.models.detection.output_formats`).
 BoxFormat = Literal["ultralytics", "torchvision", "transformers"]
 Side = Annotated[int, Field(ge=1, le=limits.IMAGE_SIDE)]
 

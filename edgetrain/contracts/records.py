@@ -416,7 +416,7 @@ class ClientEvaluation(Contract):
 
 
 class MetricSpread(Contract):
-    """One metric over the evaluated clients (`edgetrain.runtime.metrics.evaluation`)."""
+    """One metric over the evaluated clients (`edgetrain.models.runtime.metrics.evaluation`)."""
 
     clients: int = Field(ge=1)
     mean: float = Field(description="Mean with equal weights for all clients.")
@@ -435,7 +435,7 @@ class MetricSpread(Contract):
 
 
 class RoundCost(PricedFunctions):
-    """The cost of a round, and of its run until then, at AWS's list prices (`edgetrain.reporting.costs`)."""
+    """The cost of a round, and of its run until then, at AWS's list prices (`edgetrain.server.reports.costs`)."""
 
     round_dollars: float = Field(ge=0)
     run_dollars: float = Field(ge=0)

@@ -1,6 +1,7 @@
 """The input of a run: its format, and its defaults.
 
-Stored runs are read with these classes, so no rule for new runs may apply here without `NEW_INPUT`. The rules are in `edgetrain.checks`.
+Stored runs are read with these classes, so no rule for new runs may apply here without `NEW_INPUT`. The rules are in
+`edgetrain.server.validation`.
 """
 
 from collections.abc import Iterable

@@ -25,7 +25,7 @@ Settings = TypeVar("Settings", bound=BaseModel)
 #: or objects in an image.
 Kind = Literal["classification", "multilabel", "regression", "detection"]
 #: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, one of a detector's
-#: (`edgetrain.detection.centres.LOSSES`), or `own` for a function that the task defines.
+#: (`edgetrain.models.detection.centres.LOSSES`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
 
 
@@ -75,7 +75,7 @@ AT_SITES: Final = "at-sites"
 ADAM: Final = "adam"
 MOMENTS: Final = ADAM + AUXILIARY
 
-#: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.runtime.norm_statistics`).
+#: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.models.runtime.norm_statistics`).
 NormStatistics = Literal["average", "local"]
 
 
@@ -129,7 +129,7 @@ SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step")
 
 
 class OptimizerSettings(Contract):
-    """Settings of some optimisers (`edgetrain.runtime.optimizers`). Without a value, the optimiser's default applies."""
+    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`). Without a value, the optimiser's default applies."""
 
     momentum: float | None = optional("For sgd and rmsprop.", ge=0, lt=1)
     nesterov: bool | None = optional("For sgd with momentum.")
@@ -144,7 +144,7 @@ class OptimizerSettings(Contract):
 
 
 class ClientSettings(OptimizerSettings):
-    """Training settings of a client (`edgetrain.runtime.training_program`, `edgetrain.runtime.steps`).
+    """Training settings of a client (`edgetrain.models.runtime.training_program`, `edgetrain.models.runtime.steps`).
 
     A client trains for `epochs` epochs, for `steps` steps, or with `full_batch` for one step on all its data (FedSGD).
     """
@@ -351,18 +351,19 @@ class TaskSpec(Contract):
 
     `statistics` names the weights that a model changes itself during training, such as moving means: hosts subtract their "gradient"
     without a learning rate, and a round averages them whatever its strategy. `constrained` names the weights with constraints, such as a
-    maximum norm, which are applied after each step. `noise` is how many random numbers a step needs (`edgetrain.runtime.signatures`).
-    Reports and targets show the first of `metrics`. `frozen` is empty if the build made no template of a frozen model
+    maximum norm, which are applied after each step. `noise` is how many random numbers a step needs
+    (`edgetrain.models.runtime.signatures`). Reports and targets show the first of `metrics`. `frozen` is empty if the build made no
+    template of a frozen model
     (`edgetrain.federated.templates`).
 
     `features` is set if the model begins with frozen layers. It describes their output for an example, which the program's steps take
     instead of `x`. `constants` is the number of parameters in such layers: they are part of the program, but of no update.
 
-    The steps of a `weighted` program take a weight for each label (`edgetrain.runtime.weighting`). `masked` is set if the model masks some
-    of its outputs as padding.
+    The steps of a `weighted` program take a weight for each label (`edgetrain.models.runtime.weighting`). `masked` is set if the model
+    masks some of its outputs as padding.
 
-    `plan` describes the same program for the engine in C (`edgetrain.runtime.native`). Without it the program runs in LiteRT everywhere.
-    A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
+    `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`). Without it the program runs in LiteRT
+    everywhere. A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
     """
 
     format: Literal[1] = 1
@@ -542,7 +543,7 @@ class TaskSpec(Contract):
 
     @property
     def has_rounded_features(self) -> bool:
-        """Return whether the frozen layers end with `edgetrain.tasks.rounding.round_features`."""
+        """Return whether the frozen layers end with `edgetrain.tasks.pretrained.rounding.round_features`."""
         return self.features is not None and self.features.name == ROUNDED_FEATURES
 
     @property

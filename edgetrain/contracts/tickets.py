@@ -87,7 +87,7 @@ class Fleet(Contract):
 
 
 class Poller(Contract):
-    """The state table's row of a sampled client that polls the API (`edgetrain.fleet.pace`)."""
+    """The state table's row of a sampled client that polls the API (`edgetrain.federated.fleet.pace`)."""
 
     group: str
     client: str

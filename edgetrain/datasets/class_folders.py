@@ -9,24 +9,24 @@ from typing import Any, ClassVar, Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.memory import usable_memory
+from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
-from edgetrain.datasets.known_sides import UNKNOWN
-from edgetrain.datasets.new_clients import ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.known_sides import UNKNOWN
+from edgetrain.datasets.holdout.new_clients import ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import ImportHoldOut, own_test_set
 from edgetrain.datasets.opening import FolderOptions
-from edgetrain.datasets.sides import Sides
 from edgetrain.datasets.sources import ClientPart, checked_examples
 from edgetrain.datasets.splits import Split
-from edgetrain.datasets.train_test_split import ImportHoldOut, own_test_set
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_encoding_settings, find_kind, find_settings
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
-from edgetrain.support.array_types import Array
-from edgetrain.support.memory import usable_memory
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import Mask, draw_by_content, hash_contents, hash_rows
-from edgetrain.text.classes import Classes, note_other_classes
-from edgetrain.text.remarks import Remarks
 
 #: A client's examples are in memory up to this many times while they are joined and stored.
 COPIES: Final = 3

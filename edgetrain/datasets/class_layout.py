@@ -6,16 +6,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.formats import other_format
 from edgetrain.datasets.class_names import are_classes_second, note_spellings
 from edgetrain.datasets.owners import client_ids, format_client_id, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import Classes
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import listed, plain
-from edgetrain.text.remarks import Remarks
 
 #: Clients of a data set that has no owners.
 CLIENTS: Final = 10

@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.datasets.sides import Sides
+from edgetrain.common.array_types import Array
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.sources import ClientPart, checked_examples
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.support.array_types import Array
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.examples import checked_weights
 

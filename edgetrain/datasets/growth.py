@@ -6,25 +6,25 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import merge_spellings, plain
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.class_layout import ClassFiles, find_layout
 from edgetrain.datasets.opening import Folder
-from edgetrain.datasets.tabular.files import Tables
-from edgetrain.datasets.tabular.survey import MIN_COPIED_ROWS, have_equal_cells
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.survey import MIN_COPIED_ROWS, have_equal_cells
 from edgetrain.errors import DataFileInvalid
-from edgetrain.runtime.examples import name_labels
-from edgetrain.support.array_types import Array
-from edgetrain.tables.cells import distinct, is_number
-from edgetrain.tables.columns import Category, Column
-from edgetrain.tables.examples import Form
-from edgetrain.tables.labels import label_remedy, number_classes
-from edgetrain.tables.survey import ColumnSurvey, choose_buckets
-from edgetrain.tables.table import Table, count_words
-from edgetrain.tables.values import read_categories
+from edgetrain.inputs.arrays.examples import name_labels
+from edgetrain.inputs.tables.cells import distinct, is_number
+from edgetrain.inputs.tables.columns import Category, Column
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.labels import label_remedy, number_classes
+from edgetrain.inputs.tables.survey import ColumnSurvey, choose_buckets
+from edgetrain.inputs.tables.table import Table, count_words
+from edgetrain.inputs.tables.values import read_categories
 from edgetrain.tasks.base import Task, columns_of
-from edgetrain.text.classes import Classes
-from edgetrain.text.names import merge_spellings, plain
-from edgetrain.text.remarks import Remarks
 
 
 @dataclass(frozen=True)

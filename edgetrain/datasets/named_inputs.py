@@ -6,11 +6,15 @@ from typing import Any
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import INPUT_NAMES
 from edgetrain.datasets.arrays.in_memory import Arrays, ArraySource
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.datasets.tabular.differences import Differences
-from edgetrain.datasets.tabular.frames import (
+from edgetrain.datasets.tables.differences import Differences
+from edgetrain.datasets.tables.frames import (
     convert_labels,
     convert_to_array,
     convert_to_table,
@@ -18,16 +22,12 @@ from edgetrain.datasets.tabular.frames import (
     is_named,
     list_column_names,
 )
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.support.array_types import Array
-from edgetrain.tables.clocks import IS_CLOCK, is_clock
-from edgetrain.tables.columns import Columns, Number
-from edgetrain.tables.examples import note_unused
-from edgetrain.tables.table import table_of_frame
+from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.examples import note_unused
+from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.tasks.base import Task, columns_of
-from edgetrain.text.names import listed, plain
-from edgetrain.text.remarks import Remarks
 
 
 def input_names(task: Task) -> tuple[str, ...]:

@@ -9,17 +9,17 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import OTHER_CLASSES
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import Words, worded
 from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, TABLE_COLUMNS, X_RANGE, TaskSpec
 from edgetrain.datasets.client_parts import take_rows
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.runtime.own_data import Inputs
-from edgetrain.support.array_types import Array
-from edgetrain.tables import Columns
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.models.runtime.own_data import Inputs
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.text.classes import OTHER_CLASSES
-from edgetrain.text.names import listed
-from edgetrain.text.option_words import Words, worded
 
 
 @dataclass(frozen=True)

@@ -11,25 +11,25 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import LABEL_COLUMN
 from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, find_formats, other_format
 from edgetrain.datasets.decoded import Decoded
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.sources import MAX_EXAMPLES, ClientSource
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.arrays.examples import array_names
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.declarations import find_declared_kind, find_kind, find_settings
 from edgetrain.inputs.registry import KINDS, list_formats, list_readers
 from edgetrain.inputs.tables.spec import ENDINGS, TABLES
-from edgetrain.inputs.training import load_source_module
-from edgetrain.runtime.examples import array_names
 from edgetrain.tasks.base import Task, advise_generating
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import plain
-from edgetrain.text.option_words import option
 
 if TYPE_CHECKING:
     from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
@@ -258,7 +258,7 @@ class Folder:
         """Return the files that are named like images."""
         if all(path.suffix.lower() in (NPZ, *ENDINGS) for path in self.files):
             return []
-        from edgetrain.detection.images import own_formats
+        from edgetrain.inputs.images.decoding import own_formats
 
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 

@@ -4,14 +4,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.folders import METADATA, folders_in, shown_in
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.holdout.train_test_split import HoldOut, own_test_set
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, TRAINED_ON, Split, resembles_held_out
-from edgetrain.datasets.train_test_split import HoldOut, own_test_set
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.runtime.own_data import OwnData, Reader
-from edgetrain.runtime.programs import SelfTrainingProgram
-from edgetrain.text.folders import METADATA, folders_in, shown_in
-from edgetrain.text.option_words import option
+from edgetrain.models.runtime.own_data import OwnData, Reader
+from edgetrain.models.runtime.programs import SelfTrainingProgram
 
 FOR_METRICS: Final = "give read the parameter `split`, or the folder only the subfolders train and test"
 

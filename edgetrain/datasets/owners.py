@@ -10,10 +10,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.partition import dirichlet, groups_of, iid
-from edgetrain.text.remarks import Remarks
 
 SPREAD_SEED: Final = 0
 LONGEST: Final = 60

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain import limits
 from edgetrain.contracts import FedSgd, TaskOrigin
 from edgetrain.contracts.learners import Trees
-from edgetrain.datasets.tabular.survey import TableSurvey
+from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
 from edgetrain.inputs.images.spec import is_like_image
-from edgetrain.tables.columns import TREND, Category, Column, Date, Text, describe_column
-from edgetrain.tables.dates import START
-from edgetrain.tables.survey import explain_left_out
+from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
+from edgetrain.inputs.tables.dates import START
+from edgetrain.inputs.tables.survey import explain_left_out
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles

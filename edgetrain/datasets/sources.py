@@ -10,13 +10,13 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex
-from edgetrain.datasets.known_sides import NOTHING_KNOWN, KnownSides
-from edgetrain.datasets.whole_clients import ClientChoice, without_owners
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
+from edgetrain.datasets.holdout.whole_clients import ClientChoice, without_owners
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_examples as checked_examples
-from edgetrain.text.names import listed
 
 #: Raised with every change after which a reader returns other examples for the same files: they are then stored as a new data set.
 ENCODING: Final = 10

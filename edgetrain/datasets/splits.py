@@ -8,10 +8,10 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.folders import folders_in
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.folders import folders_in
-from edgetrain.text.names import plain
-from edgetrain.text.remarks import Remarks
 
 Words = tuple[str, ...]
 

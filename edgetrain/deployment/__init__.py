@@ -1,1 +1,1 @@
-"""Find, copy, package and synthesise the CDK application, and run it in the embedded cloud."""
+"""Put the server and sites on AWS or into the embedded cloud: CDK constructs, packaging, and adapters for Lambda's events."""

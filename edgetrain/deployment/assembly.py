@@ -13,17 +13,17 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment import artifacts
-from edgetrain.deployment.files import CHECKOUT
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.files import CHECKOUT
+from edgetrain.common.application.node import node_environment
+from edgetrain.common.application.places import is_application
+from edgetrain.common.application.sources import ENGINES, read_files, root_of
+from edgetrain.common.installation import install_command
+from edgetrain.common.locks import locked
+from edgetrain.common.whole_files import create_folder
 from edgetrain.deployment.naming import prefix_of
-from edgetrain.deployment.node import node_environment
 from edgetrain.deployment.packaging.archive import digest
-from edgetrain.deployment.places import is_application
-from edgetrain.deployment.sources import ENGINES, read_files, root_of
 from edgetrain.errors import DeploymentFailed, ExtraMissing, UsageError
-from edgetrain.support.installation import install_command
-from edgetrain.support.locks import locked
-from edgetrain.support.whole_files import create_folder
 from localcloud.deployment import MANIFEST
 
 #: Packages that affect the templates.

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from edgetrain import errors
-from edgetrain.support.installation import install_command
+from edgetrain.common.installation import install_command
 from localcloud.errors import CloudAlreadyRunning, CloudNotRunning, LocalCloudError, PackageMissing
 
 #: Errors whose class has a different name in Edgetrain.

@@ -5,10 +5,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.application.places import application_dir
+from edgetrain.common.installation import OF_THE_CLOUD, check_versions
 from edgetrain.deployment.failures import translated_errors
-from edgetrain.deployment.places import application_dir
 from edgetrain.errors import CloudDidNotStart, UsageError
-from edgetrain.support.installation import OF_THE_CLOUD, check_versions
 from localcloud import process
 from localcloud.accounts import folders
 from localcloud.found import running_clouds
@@ -102,7 +102,7 @@ def settings(decisions: Path | None = None, lambda_concurrency: int = DEFAULTS.l
     application = application_dir()
     return Settings(
         assemblies=tuple(str(application / pattern) for pattern in ASSEMBLIES),
-        preloaded=(*PRELOADED, "edgetrain.lambda_entry.preloaded"),
+        preloaded=(*PRELOADED, "edgetrain.deployment.handlers.preloaded"),
         decisions=None if decisions is None else str(decisions),
         lambda_concurrency=lambda_concurrency,
     )

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from edgetrain.support.whole_files import replace_file
+from edgetrain.common.whole_files import replace_file
 
 #: An empty file, and the record of its inode's change time, which no program that copies files can set.
 STAMP, STAMP_TIME = "started", "started.time"

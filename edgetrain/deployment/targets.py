@@ -7,8 +7,8 @@ import sys
 from dataclasses import dataclass
 from typing import Final, Literal, get_args
 
+from edgetrain.common.architectures import Architecture, this_architecture
 from edgetrain.errors import UsageError
-from edgetrain.support.architectures import Architecture, this_architecture
 
 TargetName = Literal["aws", "host"]
 

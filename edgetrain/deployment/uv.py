@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from edgetrain.support.user_cache import caches_elsewhere
+from edgetrain.common.user_cache import caches_elsewhere
 
 PACKAGE: Final = "uv"
 #: pip's option -> uv's variable, for options that take the same value.

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment.npm import INSTALLED, LOCK, run_npm
+from edgetrain.common.application.npm import INSTALLED, LOCK, run_npm
+from edgetrain.common.locks import locked
 from edgetrain.errors import UsageError
-from edgetrain.support.locks import locked
 
 WEB: Final = "web"
 DIST: Final = "dist"

@@ -1,1 +1,1 @@
-"""The maths of a round: NumPy only, no I/O."""
+"""The mathematics and the rules that clients and server share. Nothing here does I/O."""

@@ -7,10 +7,10 @@ from typing import Final
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import AUXILIARY, NormStatistics, NumberFormat, TaskSpec
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
 from edgetrain.federated.sums.large_numbers import LARGEST_WHOLE, compute_split_unit
-from edgetrain.support.array_types import Float32
 
 #: Parameters processed at once: enough to amortise the calls, while their float64 block stays in a core's second-level cache.
 BLOCK: Final = 1 << 16

@@ -1,4 +1,4 @@
-"""Selection of the devices that a round invites. `edgetrain.fleet.pace` decides when the others check in again.
+"""Selection of the devices that a round invites. `edgetrain.federated.fleet.pace` decides when the others check in again.
 
 K. Bonawitz et al., "Towards Federated Learning at Scale: System Design" (MLSys 2019), sections 2.2 and 2.3: devices check in when they
 like; a round invites more of them than it needs, because some drop out; and the server spreads a fleet's check-ins over time. Here no

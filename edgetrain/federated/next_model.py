@@ -8,6 +8,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float32, Int64
 from edgetrain.contracts import AUXILIARY, ONLY, NumberFormat, TensorSpec
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource, check_tensors, read_header
@@ -22,7 +23,6 @@ from edgetrain.federated.sums.large_numbers import (
     locate_wanted_tensors,
 )
 from edgetrain.federated.weights import CHUNK, ParameterReader, encode_header, split_into_chunks
-from edgetrain.support.array_types import Float32, Int64
 
 #: Statistics are averaged, whatever the run's strategy is.
 PLAIN_MEAN: Final = FedAvg(server_learning_rate=1.0)

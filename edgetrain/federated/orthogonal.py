@@ -15,7 +15,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.support.array_types import Float64
+from edgetrain.common.array_types import Float64
 
 #: a, b and c, and the number of iterations.
 COEFFICIENTS: Final = (3.4445, -4.775, 2.0315)

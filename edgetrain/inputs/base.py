@@ -6,14 +6,14 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, cast
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts.base import Contract
-from edgetrain.text.option_groups import TEST_OPTIONS
 
 if TYPE_CHECKING:
+    from edgetrain.common.array_types import Array
     from edgetrain.contracts.predictions import ModelInterface
     from edgetrain.inputs.examples import EncodeModule
     from edgetrain.inputs.summaries import Summarize
-    from edgetrain.support.array_types import Array
 
 #: The data options for one folder per class.
 CLASS_FOLDER_OPTIONS: Final = (*TEST_OPTIONS, "clients", "classes")
@@ -27,7 +27,7 @@ class InputSettings(Contract):
     kind: ClassVar[str]
     #: Whether examples come from long recordings, in which neighbours resemble each other.
     is_series: ClassVar[bool] = False
-    #: Whether imports with enough clients hold out whole clients by default (`edgetrain.datasets.new_clients`).
+    #: Whether imports with enough clients hold out whole clients by default (`edgetrain.datasets.holdout.new_clients`).
     tests_new_clients: ClassVar[bool] = False
 
     def count_repeats(self) -> float:
@@ -109,7 +109,7 @@ class FileFormat:
 
 @dataclass(frozen=True, kw_only=True)
 class InputKind:
-    """A kind of input. Its other modules stand next to that of its `settings`, and are imported when they are needed.
+    """A kind of input. The modules that encode it are next to that of its `settings`, and are imported when they are needed.
 
     Attributes:
         settings: the class with which a task declares it.

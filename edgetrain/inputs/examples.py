@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
 if TYPE_CHECKING:
-    from edgetrain.support.array_types import Array
-    from edgetrain.tables.reading import Reading
+    from edgetrain.common.array_types import Array
+    from edgetrain.inputs.tables.reading import Reading
 
 #: Where an example starts and ends in its recording: numbers, or dates in ISO 8601.
 Span = tuple[float | str, float | str]
@@ -40,7 +40,7 @@ class EncodeModule(Protocol):
     """A kind's `encode.py`. Endpoints run it, so it imports nothing of `datasets`, `tasks` or `sdk`.
 
     If its files are tables, it also has `encode_table(settings, table, origin)`. A kind whose instances are not recordings has a class
-    `Encoder` in place of these functions (`edgetrain.prediction.encoders`).
+    `Encoder` in place of these functions (`edgetrain.inputs.encoders`).
     """
 
     def encode_file(self, settings: Any, file: BinaryIO, origin: InputOrigin, /) -> Iterator[ExampleBatch]:

@@ -4,12 +4,12 @@ from abc import ABC, abstractmethod
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
-from edgetrain.support.array_types import Array
 
 if TYPE_CHECKING:
-    from edgetrain.tables.examples import Form
+    from edgetrain.inputs.tables.examples import Form
 
 
 class Cutter(Protocol):

@@ -7,7 +7,7 @@ from typing import Any, Final, Protocol
 
 import numpy as np
 
-from edgetrain.support.array_types import Array
+from edgetrain.common.array_types import Array
 
 #: Added to a size before it is a divisor, or before its logarithm is taken.
 TINY: Final = 1e-6

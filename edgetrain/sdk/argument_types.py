@@ -7,8 +7,8 @@ from typing import Any, Protocol, TypeAlias
 
 import numpy.typing as npt
 
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split
 

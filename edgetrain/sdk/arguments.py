@@ -12,14 +12,30 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.options import list_texts
+from edgetrain.common.phases import shown
+from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.answers import answers_among, in_order, one_spelling
+from edgetrain.common.text.option_groups import INPUT_OPTIONS
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT, Kind, TaskOrigin, TaskSpec
 from edgetrain.contracts.learners import Linear, Trees
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
+from edgetrain.datasets.from_options import (
+    TEST_SHARE,
+    TESTED,
+    has_public_values,
+    open_named_data,
+    open_source,
+    with_test_clients,
+)
+from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
 from edgetrain.datasets.named_inputs import Inputs, MemorySource, input_names
+from edgetrain.datasets.options import DataOptions, Learned, detect_format, list_combinable
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.public.source import PublicSource
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.datasets.tabular.frames import (
+from edgetrain.datasets.tables.frames import (
     convert_labels,
     convert_to_array,
     convert_to_table,
@@ -28,39 +44,23 @@ from edgetrain.datasets.tabular.frames import (
     join_columns,
     split_frame,
 )
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.train_test_split import ImportHoldOut
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.with_trees import find_label_column
 from edgetrain.errors import TaskNotFound, UsageError
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_declared_kind
 from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.tables.positions import are_positions
 from edgetrain.sdk.data.client_folders import ClientFolders, client_folders
-from edgetrain.sdk.data.options import DataOptions, Learned, detect_format, list_combinable
 from edgetrain.sdk.data.partitions import partition
-from edgetrain.sdk.data.sources import (
-    TEST_SHARE,
-    TESTED,
-    has_public_values,
-    open_named_data,
-    open_source,
-    with_test_clients,
-)
-from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.session import format_task_argument
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.sdk.tasks.proposals import check_learned, open_or_generate_task
-from edgetrain.sdk.tasks.with_trees import find_label_column
-from edgetrain.support.options import list_texts
-from edgetrain.tables.positions import are_positions
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.partition import CLIENTS, Split
-from edgetrain.tasks.phases import shown
 from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, get_task_lazily
-from edgetrain.text.answers import answers_among, in_order, one_spelling
-from edgetrain.text.option_groups import INPUT_OPTIONS
-from edgetrain.text.remarks import Remarks
 
 RIGHT_DATA: Final = 'data={"north": (x1, y1), "south": (x2, y2)}'
 #: The name of the task of a Keras model in a simulation.

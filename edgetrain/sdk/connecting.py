@@ -5,6 +5,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Literal
 
+from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.deployment.naming import STACK_VARIABLE
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.clouds import (
@@ -16,7 +17,6 @@ from edgetrain.sdk.cloud.clouds import (
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect as connect_federation
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import Reporter, choose_reporter
 
 
 def connect(

@@ -7,7 +7,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
-from edgetrain.checks.run_options import RunOptions
+from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.printable import shortened
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import DataNotFound, NotDeployed, UsageError
 from edgetrain.sdk.cloud.web import Web
@@ -15,14 +17,12 @@ from edgetrain.sdk.feedback.public import Feedback
 from edgetrain.sdk.fleet.public import Devices
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.privacy.public import Privacy
-from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.runs.public import Run, Training
 from edgetrain.sdk.schedules.public import Schedules
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.sites.public import Sites
 from edgetrain.sdk.users.public import Users
-from edgetrain.text.paths import from_home
-from edgetrain.text.printable import shortened
+from edgetrain.server.validation.run_options import RunOptions
 
 if TYPE_CHECKING:
     import numpy.typing as npt
@@ -31,10 +31,10 @@ if TYPE_CHECKING:
     from edgetrain.contracts.evaluations import EvaluationDocument
     from edgetrain.contracts.learners import Linear
     from edgetrain.contracts.quality import InterfaceChange
+    from edgetrain.datasets.options import DataOptions
     from edgetrain.inputs.base import InputSettings
     from edgetrain.sdk.argument_types import DataLike, RowsLike, TaskLike, TestLike
     from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.data.options import DataOptions
     from edgetrain.sdk.documents import (
         BuildDocument,
         DoctorDocument,
@@ -189,10 +189,10 @@ class Deployment:
             UsageError: An argument is invalid; the message shows a right one.
             EdgetrainError: The task cannot be built, or the data do not fit it.
         """
+        from edgetrain.common.random_state import random_state_kept
         from edgetrain.sdk.arguments import Given, is_model, refuse_unnamed, task_and_data
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task
-        from edgetrain.support.random_state import random_state_kept
 
         session, reporter = self._session, self._session.reporter
         refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
@@ -286,8 +286,8 @@ class Deployment:
     def examples(self, task: str | Path, client: str | None = None) -> "tuple[npt.NDArray[Any], npt.NDArray[Any]]":
         """Return `(x, y)` of a task's imported test set, or of one client's training data, as the model gets them."""
         from edgetrain.federated.weights import decode
-        from edgetrain.stores.base import read_verified
-        from edgetrain.stores.current_task import read_index
+        from edgetrain.server.state.current_task import read_index
+        from edgetrain.storage.base import read_verified
 
         data = self._session.federation.data
         index = read_index(data, self._session.resolve_task_name(task))
@@ -500,7 +500,7 @@ class Deployment:
             RunNotFound: A run does not exist.
         """
         from edgetrain.sdk.runs.reports import is_training, write_page, write_training_page
-        from edgetrain.stores.central.jobs import SageMakerJobs
+        from edgetrain.server.state.central.jobs import SageMakerJobs
 
         federation = self._session.federation
         if not others and is_training(federation, first):

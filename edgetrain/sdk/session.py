@@ -6,14 +6,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from edgetrain.common.reporter import Reporter
 from edgetrain.errors import TaskNotFound, UsageError
 from edgetrain.sdk.cloud.clouds import poll_interval
-from edgetrain.sdk.reporter import Reporter
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.cloud.federation import Federation
-    from edgetrain.stores.central.endpoints import SageMakerEndpoints
+    from edgetrain.server.state.central.endpoints import SageMakerEndpoints
     from edgetrain.tasks.base import Task
 
 
@@ -52,7 +52,7 @@ class Session:
 
     @cached_property
     def endpoints(self) -> "SageMakerEndpoints":
-        from edgetrain.stores.central.endpoints import SageMakerEndpoints
+        from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 
         outputs = self.federation.outputs
         client = self.connection.client("sagemaker-runtime")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 SIDE: Final = 28
 #: Filters of its convolutions; the first two are followed by pooling, and the last one has stride 2.
 FILTERS: Final = (16, 32, 64, 64)
-FILE: Final = Path(__file__).with_name("letters.safetensors")
+FILE: Final = Path(__file__).with_name("pretrained") / "letters.safetensors"
 
 
 def letters(*, pretrained: bool = True) -> "keras.Model":
@@ -65,7 +65,7 @@ def efficientnet(side: int = 224) -> "keras.Model":
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
     """
-    from edgetrain.tasks.efficientnet import build_network
+    from edgetrain.tasks.pretrained.efficientnet import build_network
 
     return build_network(side)
 
@@ -82,7 +82,7 @@ def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> 
     Raises:
         PackageMissing: the pretrained detector is not installed.
     """
-    from edgetrain.tasks.mobilenet import network
+    from edgetrain.tasks.pretrained.mobilenet import network
 
     return network(side, tuned=tuned, pooled=pooled)
 
@@ -100,7 +100,7 @@ def dinov2(
         UsageError: a side is no multiple of 14, or the blocks are not different numbers from 1 to 12.
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
     """
-    from edgetrain.tasks.dinov2 import build_network
+    from edgetrain.tasks.pretrained.dinov2 import build_network
 
     return build_network(side, blocks, pooled=pooled)
 
@@ -111,7 +111,7 @@ def motion(length: int, means: Sequence[float], deviations: Sequence[float]) -> 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
     `deviations` give the rough scale of each channel.
     """
-    from edgetrain.tasks.motion import build_network
+    from edgetrain.tasks.pretrained.motion import build_network
 
     return build_network(length, means, deviations)
 
@@ -125,7 +125,7 @@ def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
     """
-    from edgetrain.tasks.whisper import build_network
+    from edgetrain.tasks.pretrained.whisper import build_network
 
     return build_network(samples, highest_hz)
 

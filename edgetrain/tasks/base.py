@@ -12,7 +12,7 @@ import numpy.typing as npt
 from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, TaskOrigin, TensorSpec, TrainingDefaults
 from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.errors import UsageError
-from edgetrain.tables import Columns
+from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks import kinds
 
 if TYPE_CHECKING:

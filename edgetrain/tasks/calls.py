@@ -9,7 +9,8 @@ from typing import Any, Final
 import numpy as np
 from pydantic import ValidationError
 
-from edgetrain.checks.sentences import sentence_of, short
+from edgetrain.common.text.source_lines import line_of
+from edgetrain.common.text.validation_errors import sentence_of, short
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
 from edgetrain.contracts.learners import Linear, Trees
 from edgetrain.contracts.trainers import without_arrays, without_keras
@@ -17,7 +18,6 @@ from edgetrain.errors import EdgetrainError, TaskInvalid, UsageError
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.examples import checked_examples, checked_weights
 from edgetrain.tasks.files.model_file import ShortTask, of_class
-from edgetrain.text.source_lines import line_of
 
 #: Classes that a task uses in its attributes, by their names in Pydantic's errors.
 SETTINGS: Final[Mapping[str, type[Contract]]] = {

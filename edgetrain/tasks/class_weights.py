@@ -6,10 +6,10 @@ from numbers import Real
 
 import numpy as np
 
+from edgetrain.common.text.classes import Classes
 from edgetrain.contracts import ClassWeight
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import Classes
 
 EXPECTED = 'expected "balanced", or weights by class such as {0: 1, 1: 50}'
 

@@ -9,8 +9,8 @@ from unittest.mock import patch
 import keras
 from keras import Sequential, layers
 
-from edgetrain.tasks.backbone_table import MARK, has_later_backbone
 from edgetrain.tasks.keras_internals import Functional, compiled_with, layers_within, measured_with, set_only_trainable
+from edgetrain.tasks.pretrained.table import MARK, has_later_backbone
 
 
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:

@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.support.array_types import Array
+from edgetrain.common.array_types import Array
 
 #: A number for each example, which its copies share.
 Keys = npt.NDArray[np.uint64]

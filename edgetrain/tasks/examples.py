@@ -5,8 +5,9 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.runtime import examples, weighting
-from edgetrain.runtime.examples import FloatArray
+from edgetrain.inputs.arrays import examples
+from edgetrain.inputs.arrays.examples import FloatArray
+from edgetrain.models.runtime import weighting
 from edgetrain.tasks.base import Task
 
 

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 from unittest.mock import patch
 
-from edgetrain.support.installation import OF_TASKS, check_versions
+from edgetrain.common.installation import OF_TASKS, check_versions
 
 check_versions(OF_TASKS)  # another version may lack the following names
 

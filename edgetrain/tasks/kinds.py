@@ -6,8 +6,8 @@ from typing import Any, Final, Generic, TypeVar, cast, get_args
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TensorSpec, find_metric
 from edgetrain.contracts.metrics import ENDINGS
-from edgetrain.detection.centres import LOSSES as OF_DETECTORS
-from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
+from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
+from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
 
 Found = TypeVar("Found")
 

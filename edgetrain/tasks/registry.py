@@ -4,6 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.keys import checked_id, is_id
 from edgetrain.tasks.base import Task
@@ -15,7 +16,6 @@ from edgetrain.tasks.files import loading
 from edgetrain.tasks.files.model_file import of_class
 from edgetrain.tasks.files.stand_ins import known_task, name_recalled
 from edgetrain.tasks.files.without_keras import stated_name
-from edgetrain.text.paths import from_home
 
 _TASKS: dict[str, type[Task]] = {task.name: task for task in (BuiltInDetection, Digits, Femnist, Shakespeare)}
 

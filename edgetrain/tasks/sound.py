@@ -7,10 +7,10 @@ from typing import Any, Final
 import numpy as np
 from keras import Input, Model, layers, ops, saving
 
+from edgetrain.common.array_types import Float64
 from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, detect_silence, find_background
 from edgetrain.inputs.audio.spec import RATE
-from edgetrain.support.array_types import Float64
-from edgetrain.tasks.pooled_features import EPSILON, LENGTH
+from edgetrain.tasks.pretrained.pooled_features import EPSILON, LENGTH
 
 #: The samples of one Fourier transform.
 FRAME: Final = 400

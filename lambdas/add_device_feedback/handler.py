@@ -1,11 +1,11 @@
-"""Route POST /device/feedback: `edgetrain.api.devices.add_device_feedback`."""
+"""Route POST /device/feedback: `edgetrain.server.api.devices.add_device_feedback`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.devices.add_device_feedback import add_device_feedback
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.devices.add_device_feedback import add_device_feedback
 
 stores = Stores()
 handler = serve_route(

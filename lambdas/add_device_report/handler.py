@@ -1,12 +1,12 @@
-"""Route POST /device/reports: `edgetrain.api.devices.add_device_report`."""
+"""Route POST /device/reports: `edgetrain.server.api.devices.add_device_report`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.devices.add_device_report import add_device_report
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
-from edgetrain.support.telemetry import Measures
+from edgetrain.common.telemetry import Measures
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.devices.add_device_report import add_device_report
 
 stores = Stores()
 measures = Measures()

@@ -1,12 +1,12 @@
-"""Routes POST /devices/{device}/... and POST /sites/{site}/...: `edgetrain.api.fleet.change_fleet`."""
+"""Routes POST /devices/{device}/... and POST /sites/{site}/...: `edgetrain.server.api.fleet.change_fleet`."""
 
 import time
 from functools import partial
 
-from edgetrain.api.fleet import change_fleet
-from edgetrain.api.fleet.members import Fleet
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.fleet import change_fleet
+from edgetrain.server.api.fleet.members import Fleet
 
 stores = Stores()
 FLEET = Fleet(stores.devices, stores.sites, stores.models, time.time)

@@ -1,13 +1,13 @@
-"""Route POST /detections: `edgetrain.api.images.detect_objects`."""
+"""Route POST /detections: `edgetrain.server.api.images.detect_objects`."""
 
 from functools import partial
 
 from edgetrain import limits
-from edgetrain.api.deadline import Deadline
-from edgetrain.api.images.detect_objects import detect_objects
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
-from edgetrain.support.telemetry import Measures
+from edgetrain.common.telemetry import Measures
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.deadline import Deadline
+from edgetrain.server.api.images.detect_objects import detect_objects
 
 stores = Stores()
 deadline = Deadline(limits.DETECTION_SECONDS)

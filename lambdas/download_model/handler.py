@@ -1,11 +1,11 @@
-"""Route GET /models/{task}/{version}/download: `edgetrain.api.models.download_model`."""
+"""Route GET /models/{task}/{version}/download: `edgetrain.server.api.models.download_model`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.models.download_model import download_model
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.download_model import download_model
 
 stores = Stores()
 handler = serve_route(

@@ -1,9 +1,9 @@
-"""State FailRun: `edgetrain.rounds.fail_run`."""
+"""State FailRun: `edgetrain.server.rounds.fail_run`."""
 
 from functools import partial
 
 from edgetrain.contracts import FailRunRequest
-from edgetrain.lambda_entry.state_entry import round_stores, serve_state
-from edgetrain.rounds.fail_run import fail_run
+from edgetrain.deployment.handlers.state_entry import round_stores, serve_state
+from edgetrain.server.rounds.fail_run import fail_run
 
 handler = serve_state(FailRunRequest, partial(fail_run, round_stores()))

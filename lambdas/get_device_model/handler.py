@@ -1,12 +1,12 @@
-"""Route GET /device/models/{task}: `edgetrain.api.devices.get_device_model`."""
+"""Route GET /device/models/{task}: `edgetrain.server.api.devices.get_device_model`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.devices.get_device_model import get_device_model
-from edgetrain.api.rounds.pacing import Pace
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.devices.get_device_model import get_device_model
+from edgetrain.server.api.rounds.pacing import Pace
 
 stores = Stores()
 handler = serve_route(

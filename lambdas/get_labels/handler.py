@@ -1,11 +1,11 @@
-"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}: `edgetrain.api.models` and `.predictions`."""
+"""Routes GET /labels/{task}, GET /predictions and GET /predictions/{task}: `edgetrain.server.api.models` and `.predictions`."""
 
 from functools import partial
 
-from edgetrain.api.models.get_labels import get_labels
-from edgetrain.api.predictions.served_tasks import get_served_task, list_served_tasks
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.get_labels import get_labels
+from edgetrain.server.api.predictions.served_tasks import get_served_task, list_served_tasks
 
 stores = Stores()
 handler = serve_routes(

@@ -1,10 +1,10 @@
-"""Route GET /models/{task}/latest: `edgetrain.api.models.get_latest_model`."""
+"""Route GET /models/{task}/latest: `edgetrain.server.api.models.get_latest_model`."""
 
 from functools import partial
 
-from edgetrain.api.models.get_latest_model import get_latest_model
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.get_latest_model import get_latest_model
 
 stores = Stores()
 handler = serve_route(partial(get_latest_model, stores.catalogue))

@@ -1,11 +1,11 @@
-"""Routes GET /monitoring and GET /models/{task}/{version}/monitoring: `edgetrain.api.monitoring.get_monitoring`."""
+"""Routes GET /monitoring and GET /models/{task}/{version}/monitoring: `edgetrain.server.api.monitoring.get_monitoring`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.monitoring.get_monitoring import get_monitoring, get_version_monitoring
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.monitoring.get_monitoring import get_monitoring, get_version_monitoring
 
 stores = Stores()
 handler = serve_routes(

@@ -1,12 +1,12 @@
-"""Routes POST /devices and POST /sites: `edgetrain.api.fleet.invite_to_fleet`."""
+"""Routes POST /devices and POST /sites: `edgetrain.server.api.fleet.invite_to_fleet`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.fleet.invite_to_fleet import invite_device, invite_site
-from edgetrain.lambda_entry.publisher_entry import invitations
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.publisher_entry import invitations
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.fleet.invite_to_fleet import invite_device, invite_site
 
 stores = Stores()
 INVITATIONS, NOW = invitations(stores), partial(datetime.now, UTC)

@@ -1,10 +1,10 @@
-"""Route POST /runs: `edgetrain.api.runs.launch_run`."""
+"""Route POST /runs: `edgetrain.server.api.runs.launch_run`."""
 
 from functools import partial
 
-from edgetrain.api.runs.launch_run import launch_run
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.runs.launch_run import launch_run
 
 stores = Stores()
 handler = serve_route(partial(launch_run, stores))

@@ -1,10 +1,10 @@
-"""Route GET /feedback/{task}: `edgetrain.api.images.list_feedback`."""
+"""Route GET /feedback/{task}: `edgetrain.server.api.images.list_feedback`."""
 
 from functools import partial
 
-from edgetrain.api.images.list_feedback import list_feedback
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.images.list_feedback import list_feedback
 
 stores = Stores()
 handler = serve_route(partial(list_feedback, stores.feedback))

@@ -1,12 +1,12 @@
-"""Routes GET /devices and GET /sites: `edgetrain.api.fleet.list_fleet`."""
+"""Routes GET /devices and GET /sites: `edgetrain.server.api.fleet.list_fleet`."""
 
 import time
 from functools import partial
 
-from edgetrain.api.fleet.list_fleet import list_devices, list_sites
-from edgetrain.api.fleet.members import Fleet
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.fleet.list_fleet import list_devices, list_sites
+from edgetrain.server.api.fleet.members import Fleet
 
 stores = Stores()
 FLEET = Fleet(stores.devices, stores.sites, stores.models, time.time)

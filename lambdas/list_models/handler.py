@@ -1,10 +1,10 @@
-"""Route GET /models: `edgetrain.api.models.list_models`."""
+"""Route GET /models: `edgetrain.server.api.models.list_models`."""
 
 from functools import partial
 
-from edgetrain.api.models.list_models import list_models
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.list_models import list_models
 
 stores = Stores()
 handler = serve_route(

@@ -1,10 +1,10 @@
-"""Route GET /tasks: `edgetrain.api.runs.list_tasks`."""
+"""Route GET /tasks: `edgetrain.server.api.runs.list_tasks`."""
 
 from functools import partial
 
-from edgetrain.api.runs.list_tasks import list_tasks
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.runs.list_tasks import list_tasks
 
 stores = Stores()
 handler = serve_route(partial(list_tasks, stores.models))

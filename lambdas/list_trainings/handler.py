@@ -1,10 +1,10 @@
-"""Route GET /trainings: `edgetrain.api.trainings.list_trainings`."""
+"""Route GET /trainings: `edgetrain.server.api.trainings.list_trainings`."""
 
 from functools import partial
 
-from edgetrain.api.trainings.list_trainings import Trainings, list_trainings
-from edgetrain.lambda_entry.route_entry import serve_route
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.route_entry import serve_route
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.trainings.list_trainings import Trainings, list_trainings
 
 stores = Stores()
 handler = serve_route(partial(list_trainings, Trainings(stores.runs, stores.describe_execution)))

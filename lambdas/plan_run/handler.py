@@ -1,18 +1,18 @@
-"""Routes POST /plans and GET /plans/options: `edgetrain.api.runs.plan_run` and `plan_options`."""
+"""Routes POST /plans and GET /plans/options: `edgetrain.server.api.runs.plan_run` and `plan_options`."""
 
 from functools import partial
 
-from edgetrain.api.runs.plan_options import get_plan_options
-from edgetrain.api.runs.plan_run import plan_run
-from edgetrain.lambda_entry.lambda_runtime import PROMPT, client
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.state_entry import describe_executions, round_stores
-from edgetrain.lambda_entry.stores import Stores
-from edgetrain.reporting.planning import Platform, estimate
-from edgetrain.stores.fleet.reachable import lack_of_devices
-from edgetrain.stores.quotas import concurrency_quota
-from edgetrain.stores.run_context import StoredContext
-from edgetrain.stores.version_interfaces import find_live_change
+from edgetrain.deployment.handlers.lambda_runtime import PROMPT, client
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.state_entry import describe_executions, round_stores
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.runs.plan_options import get_plan_options
+from edgetrain.server.api.runs.plan_run import plan_run
+from edgetrain.server.reports.planning import Platform, estimate
+from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.quotas import concurrency_quota
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.version_interfaces import find_live_change
 
 STORES, FLEET = round_stores(), Stores()
 CONTEXT = StoredContext(STORES, STORES.memory, describe=describe_executions(), asks_keeper=False)

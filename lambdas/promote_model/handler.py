@@ -1,9 +1,9 @@
-"""State PromoteModel: `edgetrain.central_steps.promote_model`."""
+"""State PromoteModel: `edgetrain.server.central.promote_model`."""
 
 from functools import partial
 
-from edgetrain.central_steps.promote_model import promote_model
 from edgetrain.contracts import PromoteModelRequest
-from edgetrain.lambda_entry.state_entry import endpoints, promotions, round_stores, serve_state
+from edgetrain.deployment.handlers.state_entry import endpoints, promotions, round_stores, serve_state
+from edgetrain.server.central.promote_model import promote_model
 
 handler = serve_state(PromoteModelRequest, partial(promote_model, round_stores(), promotions(), endpoints()))

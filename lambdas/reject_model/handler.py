@@ -1,9 +1,9 @@
-"""State RejectModel: `edgetrain.central_steps.ending`."""
+"""State RejectModel: `edgetrain.server.central.ending`."""
 
 from functools import partial
 
-from edgetrain.central_steps.ending import reject_model
 from edgetrain.contracts import RejectModelRequest
-from edgetrain.lambda_entry.state_entry import round_stores, serve_state
+from edgetrain.deployment.handlers.state_entry import round_stores, serve_state
+from edgetrain.server.central.ending import reject_model
 
 handler = serve_state(RejectModelRequest, partial(reject_model, round_stores()))

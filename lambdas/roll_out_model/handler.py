@@ -1,11 +1,11 @@
-"""Routes POST /models/{task}/rollout and /rollback: `edgetrain.api.models.roll_out_model`."""
+"""Routes POST /models/{task}/rollout and /rollback: `edgetrain.server.api.models.roll_out_model`."""
 
 from functools import partial
 
-from edgetrain.api.models.roll_out_model import roll_back_model, roll_out_model
-from edgetrain.lambda_entry.publisher_entry import rollouts
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.publisher_entry import rollouts
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.roll_out_model import roll_back_model, roll_out_model
 
 stores = Stores()
 ROLLOUTS = rollouts(stores)

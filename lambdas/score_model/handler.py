@@ -1,9 +1,9 @@
-"""State ScoreModel: `edgetrain.central_steps.score_model`."""
+"""State ScoreModel: `edgetrain.server.central.score_model`."""
 
 from functools import partial
 
-from edgetrain.central_steps.score_model import score_model
 from edgetrain.contracts import TrainingRequest
-from edgetrain.lambda_entry.state_entry import round_stores, serve_state
+from edgetrain.deployment.handlers.state_entry import round_stores, serve_state
+from edgetrain.server.central.score_model import score_model
 
 handler = serve_state(TrainingRequest, partial(score_model, round_stores()))

@@ -1,5 +1,5 @@
-"""A function of a site: `edgetrain.site.courier`."""
+"""A function of a site: `edgetrain.clients.site.courier`."""
 
-from edgetrain.lambda_entry.site_entry import serve_courier
+from edgetrain.deployment.handlers.site_entry import serve_courier
 
 handler = serve_courier()

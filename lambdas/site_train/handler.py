@@ -1,5 +1,5 @@
-"""A function of a site: `edgetrain.site.worker`."""
+"""A function of a site: `edgetrain.clients.site.worker`."""
 
-from edgetrain.lambda_entry.site_entry import serve_worker
+from edgetrain.deployment.handlers.site_entry import serve_worker
 
 handler = serve_worker()

@@ -1,5 +1,5 @@
-"""A function of a site: `edgetrain.site.wake`."""
+"""A function of a site: `edgetrain.clients.site.wake`."""
 
-from edgetrain.lambda_entry.site_entry import serve_wake
+from edgetrain.deployment.handlers.site_entry import serve_wake
 
 handler = serve_wake()

@@ -1,12 +1,12 @@
-"""Routes POST /models/{task}/promotions and GET /models/{task}/promotions/{id}: `edgetrain.api.models.start_promotion`."""
+"""Routes POST /models/{task}/promotions and GET /models/{task}/promotions/{id}: `edgetrain.server.api.models.start_promotion`."""
 
 from datetime import UTC, datetime
 from functools import partial
 
-from edgetrain.api.models.start_promotion import get_promotion, start_promotion
-from edgetrain.lambda_entry.lambda_runtime import endpoint_names
-from edgetrain.lambda_entry.route_entry import serve_routes
-from edgetrain.lambda_entry.stores import Stores
+from edgetrain.deployment.handlers.lambda_runtime import endpoint_names
+from edgetrain.deployment.handlers.route_entry import serve_routes
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.models.start_promotion import get_promotion, start_promotion
 
 stores = Stores()
 shared = stores.environment.get("SHARED_ENDPOINT")

@@ -1,9 +1,9 @@
-"""The tick WatchFleet: `edgetrain.operations.watch_fleet`."""
+"""The tick WatchFleet: `edgetrain.server.operations.watch_fleet`."""
 
-from edgetrain.lambda_entry.stores import Stores
-from edgetrain.lambda_entry.tick_entry import serve_tick
-from edgetrain.operations.watch_fleet import watch_fleet
-from edgetrain.support.telemetry import Measures
+from edgetrain.common.telemetry import Measures
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.deployment.handlers.tick_entry import serve_tick
+from edgetrain.server.operations.watch_fleet import watch_fleet
 
 stores, measures = Stores(), Measures()
 devices, models = stores.devices, stores.models

@@ -10,8 +10,8 @@ from aws_cdk import aws_cloudwatch_actions as actions
 from aws_cdk import aws_sns as sns
 from constructs import Construct
 
+from edgetrain.common.telemetry import TICKS
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
-from edgetrain.support.telemetry import TICKS
 from stacks.constructs.metrics import (
     PERIOD,
     ApiMetrics,

@@ -12,16 +12,26 @@ from aws_cdk import aws_stepfunctions as sfn
 from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
-from edgetrain.cdk.access import NO_RESOURCE_REASON, STATE_MACHINE_TRACES_AND_LOGS, allow_without_resource
-from edgetrain.cdk.delivered_logs import create_vended_log_group
-from edgetrain.cdk.invocation import create_invoke_state
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import INSTANCE_QUOTA_RETRIERS
-from edgetrain.cdk.storage import Storage
-from edgetrain.cdk.training_job import CAUGHT, acknowledge_jobs, build_job_grants, create_job_state, wait_for_instance
 from edgetrain.contracts import JOB_FIELDS, TrainingInput
 from edgetrain.contracts.sample_inputs import sample_input
+from edgetrain.deployment.constructs.access import (
+    NO_RESOURCE_REASON,
+    STATE_MACHINE_TRACES_AND_LOGS,
+    allow_without_resource,
+)
+from edgetrain.deployment.constructs.delivered_logs import create_vended_log_group
+from edgetrain.deployment.constructs.invocation import create_invoke_state
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.nag import acknowledge_resources
+from edgetrain.deployment.constructs.retries import INSTANCE_QUOTA_RETRIERS
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.constructs.training_job import (
+    CAUGHT,
+    acknowledge_jobs,
+    build_job_grants,
+    create_job_state,
+    wait_for_instance,
+)
 
 #: The id of the state machine. The API's grant on its executions finds it in the generated name.
 CENTRAL_MACHINE: Final = "CentralTraining"

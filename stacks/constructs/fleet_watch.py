@@ -6,13 +6,13 @@ from typing import Final
 from constructs import Construct
 
 from edgetrain import keys
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.storage import Storage
-from edgetrain.cdk.ticks import create_tick
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
-from edgetrain.support import key_patterns as patterns
-from edgetrain.support.grants import Access, Objects, Rows
 
 #: Partitions whose rows it reads and replaces.
 CHANGED: Final = (patterns.WATCHES, patterns.DRIFT, keys.DYNAMO_ROLLOUTS, keys.DYNAMO_ATTENTION)

@@ -14,8 +14,8 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import limits
-from edgetrain.cdk.delivered_logs import create_vended_log_group
-from edgetrain.cdk.nag import acknowledge
+from edgetrain.deployment.constructs.delivered_logs import create_vended_log_group
+from edgetrain.deployment.constructs.nag import acknowledge
 
 #: The stage, and so the first part of every path: CloudFront passes on `/api/...` unchanged.
 STAGE: Final = "api"

@@ -1,4 +1,4 @@
-"""The metrics of the alarms and the dashboard: AWS's own, and those that the functions write (`edgetrain.support.telemetry`)."""
+"""The metrics of the alarms and the dashboard: AWS's own, and those that the functions write (`edgetrain.common.telemetry`)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -8,9 +8,9 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 
 from edgetrain import limits
-from edgetrain.cdk.least_privilege_function import to_folder_name
-from edgetrain.cdk.served_endpoint import VARIANT
-from edgetrain.support.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
+from edgetrain.common.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK, TICKS
+from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.served_endpoint import VARIANT
 
 PERIOD: Final = Duration.minutes(5)
 HOUR: Final = Duration.hours(1)
@@ -57,7 +57,7 @@ class FunctionMetrics:
     def get_state_metric(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
-        """Return a custom metric of `edgetrain.support.telemetry.KINDS`. Its `name` begins with that of the function that writes it.
+        """Return a custom metric of `edgetrain.common.telemetry.KINDS`. Its `name` begins with that of the function that writes it.
 
         Raises:
             KeyError: there is no such metric.

@@ -13,11 +13,11 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys
-from edgetrain.cdk.access import acknowledge_access, build_statements
-from edgetrain.cdk.nag import acknowledge, acknowledge_resources
-from edgetrain.cdk.storage import Storage
-from edgetrain.support.grants import Access, Objects, Rows
-from edgetrain.support.key_patterns import DRIFT, EVALUATIONS
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.key_patterns import DRIFT, EVALUATIONS
+from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
+from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
+from edgetrain.deployment.constructs.storage import Storage
 from stacks.packaging.notebooks import build_notebook_project
 
 #: It includes Python 3.12.

@@ -12,17 +12,21 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys, limits
-from edgetrain.cdk.access import NO_RESOURCE_REASON, STATE_MACHINE_TRACES_AND_LOGS, allow_without_resource
-from edgetrain.cdk.delivered_logs import create_vended_log_group
-from edgetrain.cdk.invocation import create_invoke_state
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.state_functions import StateSpec, create_state_functions
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.grants import Access, Objects
+from edgetrain.common.key_patterns import MANIFESTS, ONNX_SPECS
 from edgetrain.contracts import VersionPromotion
+from edgetrain.deployment.constructs.access import (
+    NO_RESOURCE_REASON,
+    STATE_MACHINE_TRACES_AND_LOGS,
+    allow_without_resource,
+)
+from edgetrain.deployment.constructs.delivered_logs import create_vended_log_group
+from edgetrain.deployment.constructs.invocation import create_invoke_state
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.nag import acknowledge_resources
+from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
-from edgetrain.support.grants import Access, Objects
-from edgetrain.support.key_patterns import MANIFESTS, ONNX_SPECS
 from stacks.inference import Inference
 
 STATE: Final = "ServeVersion"

@@ -12,14 +12,14 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 
 from edgetrain import keys
-from edgetrain.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.storage import Storage
-from edgetrain.cdk.ticks import create_tick
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
-from edgetrain.support import key_patterns as patterns
-from edgetrain.support.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
 from stacks.central_settings import CentralSettings
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
 

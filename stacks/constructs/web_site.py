@@ -10,7 +10,7 @@ from aws_cdk import aws_cloudfront_origins as origins
 from aws_cdk import aws_s3 as s3
 from constructs import Construct, Node
 
-from edgetrain.cdk.nag import acknowledge
+from edgetrain.deployment.constructs.nag import acknowledge
 from edgetrain.errors import UsageError
 
 #: The page at `/`.

@@ -3,8 +3,8 @@
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment.artifacts import NOTEBOOK_INSTANCE
-from edgetrain.deployment.sources import read_application_patterns
+from edgetrain.common.application.artifacts import NOTEBOOK_INSTANCE
+from edgetrain.common.application.sources import read_application_patterns
 from edgetrain.errors import UsageError
 from stacks.packaging.serving import build_image_context
 from stacks.project import PROJECT

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.application.artifacts import SERVING_IMAGE, TRAINING_IMAGE
+from edgetrain.common.application.sources import read_files
 from edgetrain.contracts import DetectorSpec
-from edgetrain.deployment.artifacts import SERVING_IMAGE, TRAINING_IMAGE
 from edgetrain.deployment.packaging.contexts import cached_folder
-from edgetrain.deployment.sources import read_files
 from edgetrain.tasks.builtin import objects
 from stacks.project import PROJECT
 

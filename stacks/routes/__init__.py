@@ -1,1 +1,1 @@
-"""Deploy the functions that `edgetrain.api.routes` declares, and the authoriser of devices."""
+"""Deploy the functions that `edgetrain.server.api.routes` declares, and the authoriser of devices."""

@@ -10,11 +10,11 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import keys, limits
-from edgetrain.api.routes.base import SMALL_MB
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.grants import Access, Rows
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
-from edgetrain.support.grants import Access, Rows
+from edgetrain.server.api.routes.base import SMALL_MB
 
 #: The authoriser is not a route.
 AUTHORISER: Final = "AuthoriseDevice"

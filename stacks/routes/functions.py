@@ -11,17 +11,17 @@ from aws_cdk import ArnFormat, Duration, Stack
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_kms as kms
 
-from edgetrain.api.http import CHANGES_TABLE
-from edgetrain.api.routes import routes_by_function
-from edgetrain.api.routes.base import DATA, MACHINE, MODELS, RECORDS_CHANGES, RUNS, STATE_TABLE, Function
-from edgetrain.cdk.access import allow_without_resource
-from edgetrain.cdk.layers import Layers
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.cdk.sites.waking import grant_wake_sites
-from edgetrain.cdk.storage import Storage
+from edgetrain.common.grants import Access, Objects
+from edgetrain.common.key_patterns import INCOMING
+from edgetrain.deployment.constructs.access import allow_without_resource
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.sites.waking import grant_wake_sites
+from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
-from edgetrain.support.grants import Access, Objects
-from edgetrain.support.key_patterns import INCOMING
+from edgetrain.server.api.http import CHANGES_TABLE
+from edgetrain.server.api.routes import routes_by_function
+from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RECORDS_CHANGES, RUNS, STATE_TABLE, Function
 from stacks.constructs.central_workflow import CENTRAL_MACHINE
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.federated import FederatedStack
@@ -137,7 +137,7 @@ class RouteFunctions:
 
     @cached_property
     def _variables(self) -> dict[str, str | None]:
-        """Return the variables that `edgetrain.lambda_entry` reads for routes; None for one that this deployment does not set."""
+        """Return the variables that `edgetrain.deployment.handlers` reads for routes; None for one that this deployment does not set."""
         storage, endpoints = self.storage, self.inference.endpoints
         return {
             DATA: storage.data.bucket_name,

@@ -21,9 +21,9 @@ from edgetrain.cli.interrupts import signals_interrupt, uninterrupted
 from edgetrain.cli.options import CloudName
 from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.reporting import prices
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.removal import list_deployed_stacks, remove
+from edgetrain.server.reports import prices
 from tests.account import page
 from tests.account.estimate import estimate, total
 from tests.account.second import remove_site

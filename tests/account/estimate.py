@@ -1,8 +1,8 @@
 """Estimate the maximum cost of the tests from list prices, before anything is deployed."""
 
 from edgetrain import limits
-from edgetrain.reporting import prices
-from edgetrain.reporting.costs import STATES_OF_A_ROUND, CostLine
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.costs import STATES_OF_A_ROUND, CostLine
 from tests.helpers.cloud.target import Allowance
 
 #: Duration of an invocation in seconds, including a cold start. These models need far less.

@@ -3,8 +3,8 @@
 import subprocess
 from collections.abc import Mapping
 
+from edgetrain.common.application.node import node_environment
 from edgetrain.deployment.naming import PREFIX_VARIABLE
-from edgetrain.deployment.node import node_environment
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import MAIN_STACK
 from tests.helpers.project import ROOT

@@ -23,9 +23,9 @@ from edgetrain.sdk.models.promoting import promote
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.users.accounts import invite
 from edgetrain.sdk.users.sign_in import connect_sign_in
-from edgetrain.stores.base import read_record
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.promotions import Promotions
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.storage.base import read_record
 from tests.helpers.browser.page import TestedPage, Watch
 from tests.helpers.browser.site import DESKTOP, PASSWORD, PATIENCE_MS, TOKENS, Open, Site, play_tones, program
 from tests.helpers.cloud.player import TASK, Player

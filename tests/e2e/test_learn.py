@@ -14,8 +14,8 @@ from edgetrain import keys
 from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.contracts import Receipt, SealedRound, UpdateOffer
 from edgetrain.federated import weights
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.base import read_record
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.base import read_record
 from tests.helpers.browser.learn_page import requests_of, start_open, wait_until_open
 from tests.helpers.browser.site import SCREENS, Open, Site
 from tests.helpers.browser.views import Looking

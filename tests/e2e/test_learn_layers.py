@@ -10,7 +10,7 @@ import requests
 from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_client_rng
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from tests.helpers.models.layer_table import CLASSES, RANDOM, TRAINED, bounded, deep
 from tests.helpers.models.networks import exported_of
 from tests.helpers.models.recurrent_table import LOOPED

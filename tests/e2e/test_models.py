@@ -14,13 +14,13 @@ from edgetrain.contracts.devices import Rollout, StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, Histogram, ReceivedCounts
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
-from edgetrain.judging.verdicts import verdict_on
+from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.monitoring import MonitoringStore
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.schedules import ScheduleStore
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.browser.page import Watch
 from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import SCREENS, Open, Site

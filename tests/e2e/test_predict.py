@@ -10,13 +10,13 @@ from playwright.sync_api import expect
 
 import edgetrain
 from edgetrain import keys, limits
+from edgetrain.clients.device.folders import Files
 from edgetrain.contracts import TaskSpec
-from edgetrain.device.folders import Files
 from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.federated.learners.registry import create_learner
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_file, read_instances
-from edgetrain.tables.matching import find_columns
+from edgetrain.inputs.tables.matching import find_columns
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_file, read_instances
 from edgetrain.tasks.builtin import objects
 from tests.helpers.browser.page import overlap
 from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, served, serving

@@ -8,8 +8,8 @@ import pytest
 import soundfile
 from playwright.sync_api import expect
 
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_file
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_file
 from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, served
 from tests.helpers.browser.site import play_tones
 from tests.helpers.browser.views import axe

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.comparison import comparison
-from edgetrain.reporting.page import report
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.comparison import comparison
+from edgetrain.server.reports.page import report
 from tests.helpers.browser.views import FOLDER, SCHEMES, axe
 from tests.helpers.reports.runs import made
 from tests.helpers.reports.trainings import promoted

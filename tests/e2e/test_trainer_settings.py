@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 from playwright.sync_api import expect
 
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from tests.helpers.browser.runs_page import RunsPage
 from tests.helpers.browser.site import Open, Site
 from tests.helpers.cloud.player import TASK

@@ -16,10 +16,10 @@ from scipy.special import softmax
 
 import edgetrain
 from edgetrain.contracts import DetectorSpec
-from edgetrain.detection.anchors import ssd_anchors
-from edgetrain.detection.centres import read_answer
-from edgetrain.detection.detections import detections_of
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.models.detection.anchors import ssd_anchors
+from edgetrain.models.detection.centres import read_answer
+from edgetrain.models.detection.detections import detections_of
+from edgetrain.models.inference.predictor import Predictor
 from tests.helpers.browser.predict_page import PLACES, PredictPage
 from tests.helpers.browser.site import SCREENS
 from tests.helpers.browser.trained_cases import CASES

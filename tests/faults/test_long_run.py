@@ -9,7 +9,7 @@ from edgetrain.contracts import STARTED_BY
 from edgetrain.federated import hand_over
 from edgetrain.sdk.runs.following import RunWatcher, follow_run
 from edgetrain.sdk.runs.records import read_run
-from edgetrain.stores.starting import start_or_resume
+from edgetrain.server.state.starting import start_or_resume
 from tests.helpers.faults.cloud import FaultyCloud
 
 ROUNDS = 300

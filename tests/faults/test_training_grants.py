@@ -14,8 +14,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Feedback
 from edgetrain.datasets.synthetic.scenes import draw_scene
-from edgetrain.stores.central.feedback import FeedbackStore
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.server.state.central.feedback import FeedbackStore
+from edgetrain.storage.s3 import S3ObjectStore
 from localcloud.iam.authoriser import Observed
 from tests.helpers.cloud.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed
 from tests.helpers.cloud.session import say

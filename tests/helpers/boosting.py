@@ -9,8 +9,8 @@ from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, TaskSpec, TensorS
 from edgetrain.federated.learners.base import Batch, Model, Step
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform
 from edgetrain.federated.learners.trees.learner import TreesLearner
-from edgetrain.runtime.native.trees import NativeKernels
-from edgetrain.tables.columns import Category, Columns, Number
+from edgetrain.inputs.tables.columns import Category, Columns, Number
+from edgetrain.models.runtime.native.trees import NativeKernels
 
 MIXED = Columns(Number("size"), Number("age", 0.5, gaps=True), Category("shop", [*"abcdef"], gaps=True))
 

@@ -5,8 +5,8 @@ import io
 import tarfile
 from dataclasses import dataclass, field
 
-from edgetrain.central_steps.start_training import Platform
 from edgetrain.contracts import Feedback, TrainedFile, TrainedModel
+from edgetrain.server.central.start_training import Platform
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:CentralTraining:first"
 PLATFORM = Platform(

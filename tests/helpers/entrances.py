@@ -4,14 +4,14 @@ import os
 from pathlib import Path
 from types import SimpleNamespace
 
-from edgetrain.device.choice import Choice
-from edgetrain.device.device import Device
-from edgetrain.device.disk import Disk
-from edgetrain.device.doubts import Doubts
-from edgetrain.device.health import HealthMonitor
-from edgetrain.device.models import Running
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.watching import Watcher
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.doubts import Doubts
+from edgetrain.clients.device.health import HealthMonitor
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.watching import Watcher
 
 
 def ask_device(predictor, source, *, is_last=True):

@@ -14,9 +14,9 @@ from PIL import Image
 
 from edgetrain import limits
 from edgetrain.errors import InputInvalid
-from edgetrain.prediction.encoders import CSV
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import JSON, NPY, read_body
+from edgetrain.inputs.encoders import CSV
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import JSON, NPY, read_body
 
 VERSIONS = Path(__file__).parents[2] / "web" / "tests" / "golden" / "versions"
 #: The further address space, and the processor time, that all requests together may take.

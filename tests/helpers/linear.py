@@ -7,8 +7,8 @@ from edgetrain.contracts.learners import Linear
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import add_learner, create_learner
 from edgetrain.federated.sums.integers import check_sums
-from edgetrain.runtime.labels import CHECKS
-from edgetrain.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.learners import StandaloneProgram
 from tests.helpers.fakes.programs import SPEC
 
 

@@ -29,5 +29,5 @@ def install_wheels(lock: str, folder: Path) -> Path:
 def install_node_project(project: Path, folder: Path) -> Path:
     """Copy a project into the folder, install its locked packages there, and return the folder."""
     shutil.copytree(project, folder, dirs_exist_ok=True)
-    run_python("-m", "edgetrain.deployment.node", "-C", folder, "npm", "ci")
+    run_python("-m", "edgetrain.common.application.node", "-C", folder, "npm", "ci")
     return folder

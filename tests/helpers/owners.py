@@ -9,14 +9,14 @@ from io import StringIO
 from typing import Any
 
 from edgetrain.cli.commands.device import train
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.places import in_folders
+from edgetrain.clients.site.policy_file import read_policy
+from edgetrain.clients.site.serving import work_once
+from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import SiteAnswer, SiteTerms, SiteTicket, Ticket, UpdateOffer, program_hash
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.owner import open_site
-from edgetrain.site.courier import Courier
-from edgetrain.site.places import in_folders
-from edgetrain.site.policy_file import read_policy
-from edgetrain.site.serving import work_once
-from edgetrain.site.worker import Worker
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.programs import SPEC
 

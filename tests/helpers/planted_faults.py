@@ -6,7 +6,7 @@ from dataclasses import replace
 import numpy as np
 
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.datasets.tabular.differences import Differences
+from edgetrain.datasets.tables.differences import Differences
 from edgetrain.tables import Category, Columns, Number
 
 SIZES = (2, 3, 5, "all")

@@ -10,7 +10,7 @@ import numpy as np
 import safetensors
 import safetensors.numpy
 
-from edgetrain.support.whole_files import replace_file
+from edgetrain.common.whole_files import replace_file
 from tests.helpers.project import ROOT
 
 FOLDER = ROOT / "build" / "references"

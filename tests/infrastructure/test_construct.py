@@ -11,7 +11,8 @@ from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
 from aws_cdk import aws_s3 as s3
 
-from edgetrain.cdk import FederatedTraining, federated_training
+from edgetrain.cdk import FederatedTraining
+from edgetrain.deployment.constructs import federated_training
 from edgetrain.errors import UsageError
 from stacks import nag
 from tests.helpers.templates.assemblies import stand_ins

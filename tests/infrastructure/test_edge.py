@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.openapi import document, text_of
 from edgetrain.errors import UsageError
+from edgetrain.server.api.openapi import document, text_of
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import RECORDING, TICKS, UNTRACED
 from tests.helpers.templates.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.cdk.least_privilege_function import to_folder_name
-from edgetrain.cdk.rounds import STATES_READING_SEEDS
-from edgetrain.reporting.costs import MEMORY_MB
+from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.rounds import STATES_READING_SEEDS
+from edgetrain.server.reports.costs import MEMORY_MB
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import (
     CENTRAL_FUNCTIONS,
@@ -175,7 +175,7 @@ def test_a_new_account_has_room_for_every_function(aws: Assembly) -> None:
 
 
 def test_a_state_that_writes_models_to_files_has_as_much_disk_as_memory(aws: Assembly) -> None:
-    steps = [*(PROJECT / "edgetrain/rounds").glob("*.py"), *(PROJECT / "edgetrain/central_steps").glob("*.py")]
+    steps = [*(PROJECT / "edgetrain/server/rounds").glob("*.py"), *(PROJECT / "edgetrain/server/central").glob("*.py")]
     writing = {step.stem for step in steps if re.search(r"\b(fetched|unpacked|tempfile)[(.]", step.read_text())}
     writing = {"evaluate_model" if name == "evaluate_version" else name for name in writing}
     sizes = {

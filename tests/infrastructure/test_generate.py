@@ -33,7 +33,7 @@ def test_a_damaged_copy_of_the_project_gets_its_files_back(tmp_path):
     for file in files:
         (tmp_path / file).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / file, tmp_path / file)
-    for folder in ("node_modules", "edgetrain/runtime/native/libraries"):
+    for folder in ("node_modules", "edgetrain/models/runtime/native/libraries"):
         (tmp_path / folder).symlink_to(ROOT / folder)
     for pattern in REMOVED:
         found = list(tmp_path.glob(pattern))

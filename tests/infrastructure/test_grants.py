@@ -5,8 +5,8 @@ from fnmatch import fnmatchcase
 import pytest
 
 from edgetrain import keys
-from edgetrain.cdk.rounds import STATES
-from edgetrain.support.key_patterns import GLOBALS, INITIAL, RUN
+from edgetrain.common.key_patterns import GLOBALS, INITIAL, RUN
+from edgetrain.deployment.constructs.rounds import STATES
 from tests.helpers.templates.reading import FEDERATED, Assembly, grants, listed, short, statements, text
 
 #: The functions that may assume a client's role.

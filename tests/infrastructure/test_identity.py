@@ -53,7 +53,7 @@ def test_scopes(aws: Assembly) -> None:
 
 
 def test_there_are_groups_of_reviewers_admins_and_operators(aws: Assembly) -> None:
-    """The API compares these names with those in a token (edgetrain/api/callers.py and admins.py)."""
+    """The API compares these names with those in a token (edgetrain/server/api/callers.py and admins.py)."""
     groups = [resource["Properties"] for resource in aws.resources(IDENTITY, "AWS::Cognito::UserPoolGroup").values()]
     assert {group["GroupName"] for group in groups} == {REVIEWERS, ADMINS, OPERATORS}
     assert not [group for group in groups if "RoleArn" in group]

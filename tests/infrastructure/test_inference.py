@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.tasks.builtin.objects import detector_spec

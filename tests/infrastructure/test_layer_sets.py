@@ -6,7 +6,7 @@ import pytest
 from aws_cdk import App, Stack
 
 from edgetrain import limits
-from edgetrain.cdk.layers import Layers
+from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.cdk.layers import EXTRA_DEPENDENCIES, EXTRA_DESCRIPTIONS
+from edgetrain.deployment.constructs.layers import EXTRA_DEPENDENCIES, EXTRA_DESCRIPTIONS
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
@@ -41,7 +41,7 @@ for line in sys.stdin:
     try:
         import handler
         assert callable(handler.handler)
-        if "edgetrain.runtime.training_program" in sys.modules:
+        if "edgetrain.models.runtime.training_program" in sys.modules:
             from ai_edge_litert.interpreter import Interpreter  # which the first program loads
         files = {name: getattr(module, "__file__", None) for name, module in sys.modules.items()}
         answer = {name: file for name, file in files.items() if file}
@@ -73,7 +73,7 @@ IMAGES = """
 import io, sys
 sys.path[:0] = sys.argv[1:]
 from PIL import Image
-from edgetrain.detection.images import media_type, shrink
+from edgetrain.inputs.images.decoding import media_type, shrink
 from edgetrain.errors import PictureInvalid
 def written(image, kind, **settings):
     file = io.BytesIO()
@@ -91,7 +91,7 @@ try:
 except PictureInvalid:
     print("refused")
 import numpy as np
-from edgetrain.detection.views import STRONG, Views
+from edgetrain.models.detection.views import STRONG, Views
 views = Views(np.zeros((1, 32, 32, 3), np.uint8), np.full((1, 2, 6), -1.0), STRONG)
 print("view", views.of(0, np.random.default_rng(0)).image.min())
 """
@@ -102,10 +102,11 @@ sys.path.insert(0, sys.argv[1])
 from ai_edge_litert.interpreter import Interpreter
 from PIL import Image
 import cryptography.hazmat.primitives.asymmetric.x25519, pycocotools.cocoeval
-import edgetrain.federated.masking, edgetrain.runtime.metrics.tallies, edgetrain.runtime.updates, edgetrain.site.mirror
+import edgetrain.federated.masking, edgetrain.models.runtime.metrics.tallies, edgetrain.models.runtime.updates
+import edgetrain.clients.site.mirror
 from edgetrain.contracts import SiteData, TaskSpec
-from edgetrain.owner.data import read_examples
-from edgetrain.tables.reading import Reading, read_table
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.inputs.tables.reading import Reading, read_table
 def count(name, shape, steps=(), **more):
     spec = TaskSpec(
         task="t", title="T", model="m", program_batch=1, x={"name": "x", "shape": shape}, y=[{"name": "y", "shape": steps}], weights=[],
@@ -209,7 +210,12 @@ def test_every_module_has_its_bytecode(archives: LayerArchives) -> None:
 def test_the_code_layer_has_one_engine_and_nothing_for_operators(archives: LayerArchives) -> None:
     names = [name.removeprefix("python/") for name in sizes(archives.code)]
     assert len([name for name in names if "/libraries/engine-" in name]) == 1
-    for_operators = ("edgetrain/cli/", "edgetrain/sdk/", "edgetrain/cdk/", "edgetrain/deployment/packaging/")
+    for_operators = (
+        "edgetrain/cli/",
+        "edgetrain/sdk/",
+        "edgetrain/deployment/constructs/",
+        "edgetrain/deployment/packaging/",
+    )
     assert [name for name in names if name.startswith(for_operators)] == []
 
 
@@ -263,9 +269,11 @@ def test_a_handler_needs_only_its_layers_and_boto3(opt: Path, importer: subproce
     for name in of_layers:
         assert files[name].startswith(str(opt / "python")), name
     heavy = {"ai_edge_litert", "numpy", "safetensors", "PIL", "cryptography"}
-    if "edgetrain.site" not in files:
-        readers = {f"edgetrain.{name}" for name in ("datasets", "device", "tables", "tasks")} & set(files)
-        assert readers == ({"edgetrain.tables"} if folder in WITH_COLUMNS else set())
+    if "edgetrain.clients.site" not in files:
+        readers = {f"edgetrain.{name}" for name in ("datasets", "clients", "inputs.tables.columns", "tasks")} & set(
+            files
+        )
+        assert readers == ({"edgetrain.inputs.tables.columns"} if folder in WITH_COLUMNS else set())
     assert heavy & set(files) == heavy & of_layers, "what a function does not need is not imported when it starts"
 
 
@@ -292,7 +300,14 @@ def test_a_site_speaks_with_only_the_layer_for_signatures(
     archives: LayerArchives, runtime: Path, tmp_path: Path
 ) -> None:
     unpack(archives, ("dependencies", "signatures", "code"), tmp_path)
-    modules = ("device.api", "device.identity", "device.http", "owner.data", "site.mirror", "runtime.metrics.tallies")
+    modules = (
+        "clients.device.api",
+        "clients.device.identity",
+        "clients.device.http",
+        "clients.shared.data",
+        "clients.site.mirror",
+        "models.runtime.metrics.tallies",
+    )
     program = f"import sys; sys.path[:0] = sys.argv[1:]; import {', '.join(f'edgetrain.{name}' for name in modules)}"
     command = [sys.executable, "-I", "-S", "-c", program, str(tmp_path / "python"), str(runtime)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

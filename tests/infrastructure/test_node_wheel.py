@@ -15,7 +15,7 @@ from stacks.project import PROJECT
 )
 def test_it_runs_on_the_wheel(command: tuple[str, ...]) -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "edgetrain.deployment.node", *command, "--version"],
+        [sys.executable, "-m", "edgetrain.common.application.node", *command, "--version"],
         cwd=PROJECT,
         env={name: value for name, value in os.environ.items() if name != "PATH"} | {"PATH": os.devnull},
         capture_output=True,

@@ -9,8 +9,9 @@ from aws_cdk import App, Environment, Stack
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
-from edgetrain.cdk import FederatedTraining, Site, federated_training
+from edgetrain.cdk import FederatedTraining, Site
 from edgetrain.contracts.sites.hyperparameters import event_of
+from edgetrain.deployment.constructs import federated_training
 from edgetrain.deployment.targets import Target, aws_target, host_target
 from edgetrain.errors import SiteInvalid
 from stacks import nag

@@ -24,11 +24,6 @@ from botocore.config import Config
 from moto import mock_aws
 
 from edgetrain import keys
-from edgetrain.api.devices.add_site_answer import add_site_answer
-from edgetrain.api.devices.get_site_work import get_site_work
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.cdk.rounds import CLIENT_ROLES, STATES
 from edgetrain.contracts import (
     AggregateTileRequest,
     DataIndex,
@@ -49,34 +44,39 @@ from edgetrain.contracts import (
     WriteReportRequest,
 )
 from edgetrain.contracts.drift import Reference
+from edgetrain.deployment.constructs.rounds import CLIENT_ROLES, STATES
 from edgetrain.errors import ModelNotFound
 from edgetrain.federated.protocol.features import CODE, METRICS
 from edgetrain.federated.sums.tallies import pack_tally
-from edgetrain.rounds.aggregate_tile import aggregate_tile
-from edgetrain.rounds.close_round import close_round
-from edgetrain.rounds.evaluate_model import evaluate_model
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.rounds.promote_result import promote_result
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.run_quality import record_detector_quality
-from edgetrain.rounds.run_reference import record_reference
-from edgetrain.rounds.run_thresholds import read_base_thresholds
-from edgetrain.rounds.seal_round import seal_round
-from edgetrain.rounds.shared import RoundStores, read_program
-from edgetrain.rounds.write_report import write_report
-from edgetrain.runtime.metrics.tallies import tally_size
-from edgetrain.stores.base import read_record, write_record
-from edgetrain.stores.base_weights import plan_stored_carry
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.live_comparison import fetched
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.run_context import site_store
-from edgetrain.stores.s3 import S3ObjectStore, S3Writer
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.models.runtime.metrics.tallies import tally_size
+from edgetrain.server.api.devices.add_site_answer import add_site_answer
+from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.rounds.aggregate_tile import aggregate_tile
+from edgetrain.server.rounds.close_round import close_round
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.invite_devices import invite_devices
+from edgetrain.server.rounds.promote_result import promote_result
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.run_quality import record_detector_quality
+from edgetrain.server.rounds.run_reference import record_reference
+from edgetrain.server.rounds.run_thresholds import read_base_thresholds
+from edgetrain.server.rounds.seal_round import seal_round
+from edgetrain.server.rounds.shared import RoundStores, read_program
+from edgetrain.server.rounds.write_report import write_report
+from edgetrain.server.state.base_weights import plan_stored_carry
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.live_comparison import fetched
+from edgetrain.server.state.run_context import site_store
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.base import read_record, write_record
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore, S3Writer
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.aws import one_at_a_time
 from tests.helpers.fakes.contributions import (
@@ -299,7 +299,7 @@ def needed() -> dict[str, set[Need]]:
         put_data(watched.stores, clients=10)
         put_validation_data(watched.stores)
         patch.setattr(
-            "edgetrain.rounds.evaluate_model.thresholds_for", lambda *_: (0.5, 0.6)
+            "edgetrain.server.rounds.evaluate_model.thresholds_for", lambda *_: (0.5, 0.6)
         )  # the toy task is no detector
         play(watched)
         promote(watched)
@@ -325,7 +325,7 @@ def make_cloud() -> None:
 
 
 @patch("edgetrain.limits.MIN_COUNTED_ANSWERS", 1)  # so that the small test set gets a reference
-@patch("edgetrain.rounds.run_reference.sample_reference", lambda *_: Reference(counts=build_counts(), ranges={}))
+@patch("edgetrain.server.rounds.run_reference.sample_reference", lambda *_: Reference(counts=build_counts(), ranges={}))
 def play(watched: Watched) -> None:
     twice(watched, "StartRun", lambda: watched.start(**GIVEN))
     execute_round(watched, 1)
@@ -384,8 +384,8 @@ def begin_with_a_version(watched: Watched) -> None:
     frozen = SPEC.model_copy(update={"features": SPEC.x})
     with (
         watched.calls.of("StartRun"),
-        patch("edgetrain.stores.base_weights.read_record", return_value=frozen),
-        patch("edgetrain.stores.base_weights.compute_features", lambda _, __, x: x),
+        patch("edgetrain.server.state.base_weights.read_record", return_value=frozen),
+        patch("edgetrain.server.state.base_weights.compute_features", lambda _, __, x: x),
     ):
         plan_stored_carry(models, base.model_copy(update={"lineage": {}}), "p1")
 
@@ -396,7 +396,7 @@ def measure_a_version(watched: Watched) -> None:
     def measure(run: str, *, is_alarming: bool) -> None:
         watched.start(run, rounds=0, base_version=1)
         request = RoundRequest(run_id=run, round=1, is_last=True)
-        with patch("edgetrain.rounds.evaluate_version.judge_worsening", return_value=(is_alarming, "")):
+        with patch("edgetrain.server.rounds.evaluate_version.judge_worsening", return_value=(is_alarming, "")):
             twice(
                 watched,
                 "EvaluateModel",
@@ -404,7 +404,7 @@ def measure_a_version(watched: Watched) -> None:
             )  # type: ignore[arg-type]
 
     measure("measure-1", is_alarming=True)
-    with patch("edgetrain.stores.fleet.attention.find_live_version", return_value=1):
+    with patch("edgetrain.server.state.fleet.attention.find_live_version", return_value=1):
         measure("measure-2", is_alarming=True)
     measure("measure-3", is_alarming=False)
 

@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 import pytest
 
 from edgetrain import keys
-from edgetrain.stores.rows import EXPIRES
+from edgetrain.storage.rows import EXPIRES
 from tests.helpers.templates.reading import FEDERATED, STORAGE, Assembly, statements, text
 
 BUCKETS = ("DataBucket", "RunsBucket", "ModelsBucket")

@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain import contracts, errors, limits
 from edgetrain.contracts import Contract
-from edgetrain.reporting.costs import STATES_OF_A_ROUND, STATES_OF_A_RUN
+from edgetrain.server.reports.costs import STATES_OF_A_ROUND, STATES_OF_A_RUN
 from tests.helpers.templates.reading import FEDERATED, Assembly, states, text
 
 pytestmark = pytest.mark.quick

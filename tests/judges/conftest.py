@@ -25,5 +25,5 @@ def ministack(tmp_path_factory: pytest.TempPathFactory) -> Judge:
 @pytest.fixture(scope="session")
 def iam_simulate(tmp_path_factory: pytest.TempPathFactory) -> Judge:
     folder = install_node_project(PROGRAMS, tmp_path_factory.mktemp("iam-simulate"))
-    in_folder = ("-m", "edgetrain.deployment.node", "-C", folder)
+    in_folder = ("-m", "edgetrain.common.application.node", "-C", folder)
     return lambda simulations: json.loads(run_python(*in_folder, "node", "replay_decisions.mjs", given=simulations))

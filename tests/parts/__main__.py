@@ -5,7 +5,7 @@ import resource
 import shlex
 import sys
 
-from edgetrain.support.cores import usable_cores
+from edgetrain.common.cores import usable_cores
 from tests.helpers.project import ROOT
 from tests.parts.changes import find_change
 from tests.parts.running import run_parts

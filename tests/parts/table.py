@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from edgetrain.deployment.artifacts import SERVING_IMAGE
+from edgetrain.common.application.artifacts import SERVING_IMAGE
 from tests.helpers.project import ROOT
 from tests.parts.part import Part, all_files
 
@@ -19,24 +19,31 @@ def _integration(names: str) -> tuple[str, ...]:
 UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/runtime/native/", "tests/unit/tasks/"
 OF_SITES, OF_API, OF_CLI = _integration("sites devices"), _integration("api cloud"), _integration("cli")
 MODELS = (
-    *_packages("runtime tasks"),
+    *_packages("models/runtime tasks"),
     "tests/helpers/engines/",
     "tests/helpers/models/",
 )
-DEPLOYED = (*_packages("cdk lambda_entry"), "stacks/", "lambdas/", "app.py", "tests/helpers/cloud/")
-ROUNDS = (*_packages("rounds central_steps stores"), "training_jobs/")
+DEPLOYED = (
+    *_packages("deployment/constructs deployment/handlers"),
+    "stacks/",
+    "lambdas/",
+    "app.py",
+    "tests/helpers/cloud/",
+)
+ROUNDS = (*_packages("server/rounds server/central server/state storage"), "training_jobs/")
 #: The way from a user's files to examples and a task, and from a model to what is said about it.
-DATA = _packages("datasets tables inputs text detection sdk/data sdk/tasks")
-RESULTS = _packages("prediction judging history reporting sdk/models")
+DATA = _packages("datasets inputs models/detection sdk/data sdk/tasks")
+RESULTS = _packages("models/inference models/evaluation server/history server/reports sdk/models")
 #: Whatever starts a run uses these.
 STARTING = (
-    *_packages("checks carrying sdk/cloud sdk/runs"),
+    *_packages("server/validation models/warm_start sdk/cloud sdk/runs"),
     *(file.relative_to(ROOT).as_posix() for file in sorted(ROOT.glob("edgetrain/sdk/*.py"))),
 )
 #: A change to one of these may affect any test.
 EVERYTHING = (
-    *("requirements/", "pyproject.toml", "tests/conftest.py", "tests/parts/", *_packages("contracts support")),
-    *(f"edgetrain/{name}.py" for name in ("__init__", "errors", "keys", "limits", "moved")),
+    *("requirements/", "pyproject.toml", "tests/conftest.py", "tests/parts/", *_packages("contracts common")),
+    *(f"edgetrain/{name}/__init__.py" for name in ("models", "server")),
+    *(f"edgetrain/{name}.py" for name in ("__init__", "cdk", "errors", "keys", "limits", "moved", "tables")),
 )
 LOGIC_SHARDS = 2
 #: After a change to more parts of the application, CI has no time for `REPEATS`.
@@ -50,7 +57,7 @@ QUICK = (
     ),
     Part("keras", (UNIT,), marks=("quick", "tensorflow"), without_marks=()),
     Part("templates", ("tests/infrastructure/",), marks=("quick",), without_marks=()),
-    Part("web", program=("-m", "edgetrain.deployment.node", "-C", "web", "npm", "--silent", "test")),
+    Part("web", program=("-m", "edgetrain.common.application.node", "-C", "web", "npm", "--silent", "test")),
 )
 #: The tests in tests/judges/ run last, and replay what the others have sent to the session's cloud.
 JUDGES = Part(
@@ -60,7 +67,11 @@ JUDGES = Part(
         *("tests/integration/serving/test_image.py", "tests/judges/"),
     ),
     paths=(
-        *(*DEPLOYED, *ROUNDS, *_packages("api deployment/packaging"), "edgetrain/support/key_patterns.py"),
+        *(
+            *DEPLOYED,
+            *ROUNDS,
+            *_packages("server/api deployment/packaging"),
+        ),
         *("localcloud/iam/", "localcloud/dynamodb"),
         *(pattern for pattern in SERVING_IMAGE if "*" not in pattern),
     ),
@@ -72,7 +83,7 @@ APPLICATION = (
         ("tests/e2e/",),
         paths=(
             *(*DATA, *RESULTS, "web/", "tests/helpers/browser/"),
-            *_packages("api cli/demos fleet sdk/fleet sdk/feedback sdk/users"),
+            *_packages("server/api cli/demos federated/fleet sdk/fleet sdk/feedback sdk/users"),
         ),
     ),
     Part(
@@ -81,7 +92,7 @@ APPLICATION = (
         without=(*OF_SITES, *OF_API, *OF_CLI, *JUDGES.tests),
         paths=(
             *(*DEPLOYED, *ROUNDS, *DATA, *RESULTS, *STARTING),
-            *_packages("federated operations tasks sdk"),
+            *_packages("federated server/operations tasks sdk"),
         ),
     ),
     Part("engines", (ENGINES,), paths=MODELS),
@@ -99,22 +110,33 @@ APPLICATION = (
         OF_SITES,
         paths=(
             *(*DEPLOYED, *DATA, *RESULTS, *STARTING),
-            *_packages("site owner device fleet api/devices sdk/sites sdk/fleet sdk/feedback federated"),
+            *_packages("clients server/api/devices sdk/sites sdk/fleet sdk/feedback federated"),
         ),
     ),
     Part("tasks", (TASKS,), paths=(*MODELS, *DATA)),
-    Part("faults", ("tests/faults/",), paths=(*DEPLOYED, *ROUNDS, "edgetrain/device/", "tests/helpers/faults/")),
+    Part(
+        "faults", ("tests/faults/",), paths=(*DEPLOYED, *ROUNDS, "edgetrain/clients/device/", "tests/helpers/faults/")
+    ),
     JUDGES,
     Part(
         "accuracy",
         ("tests/accuracy/",),
         paths=(
             *(*DATA, *STARTING, "tests/helpers/real_data.py"),
-            *_packages("runtime tasks federated rounds prediction cli sdk/simulation sdk/models"),
+            *_packages("models/runtime tasks federated server/rounds models/inference cli sdk/simulation sdk/models"),
         ),
         has_sample=False,
     ),
-    Part("api", OF_API, paths=(*DEPLOYED, *ROUNDS, *RESULTS, *_packages("api checks fleet sdk/doctor sdk/users"))),
+    Part(
+        "api",
+        OF_API,
+        paths=(
+            *DEPLOYED,
+            *ROUNDS,
+            *RESULTS,
+            *_packages("server/api server/validation federated/fleet sdk/doctor sdk/users"),
+        ),
+    ),
     Part(
         "infrastructure",
         ("tests/infrastructure/",),
@@ -146,7 +168,7 @@ LONGEST = (
 #: These install other frameworks, and compare users' trainers with them.
 OF_FRAMEWORKS = ("flower", "opacus", "lora")
 TRAINERS = (
-    *_packages("runtime/trainers runtime/metrics owner site sdk/simulation"),
+    *_packages("models/runtime/trainers models/runtime/metrics clients/shared clients/site sdk/simulation"),
     *("examples/", "docs/tutorials/fine_tuning.md", "tests/helpers/walkthroughs/", "tests/walkthroughs/"),
 )
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from sklearn.datasets import load_digits
 
-from edgetrain.runtime.native.library import file_name
+from edgetrain.models.runtime.native.library import file_name
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import TASK, Player
@@ -25,7 +25,7 @@ FUZZED_PLANS = 100
 DESCRIBE = """
 import json, platform
 from importlib.util import find_spec
-from edgetrain.runtime.native.library import library_file
+from edgetrain.models.runtime.native.library import library_file
 found = [name for name in ("ziglang", "tensorflow", "moto") if find_spec(name)]
 print(json.dumps([platform.machine(), str(library_file()), found]))
 """
@@ -42,7 +42,7 @@ def arm64(tmp_path_factory: pytest.TempPathFactory) -> Arm64:
 
 @pytest.fixture(scope="module")
 def library(arm64: Arm64) -> Path:
-    return arm64.packages / "edgetrain" / "runtime" / "native" / "libraries" / file_name("linux", "arm64")
+    return arm64.packages / "edgetrain/models/runtime/native" / "libraries" / file_name("linux", "arm64")
 
 
 @pytest.fixture(scope="module")

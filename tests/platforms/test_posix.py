@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from edgetrain.cli.demos import photographs
+from edgetrain.common.user_cache import writable_folder
 from edgetrain.deployment import process
-from edgetrain.support.user_cache import writable_folder
 from localcloud import system
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.shell import Shell, family, left_over

@@ -50,7 +50,7 @@ def account(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connect
 def reader(account: Connection, tmp_path: Path) -> Reader:
     """Return a reader with the account's profile. Its Docker builds nothing: the embedded ECR reports that the images exist."""
     made = Reader.of("aws.md", tmp_path, tmp_path / "no-cloud")
-    node = f"exec {shlex.quote(sys.executable)} -m edgetrain.deployment.node"
+    node = f"exec {shlex.quote(sys.executable)} -m edgetrain.common.application.node"
     programs = {
         "docker": 'test "$1" = version -o "$1" = buildx',
         "npm": f'PATH={shlex.quote(os.environ["PATH"])} {node} npm "$@"',

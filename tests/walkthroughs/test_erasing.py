@@ -7,16 +7,16 @@ from edgetrain import keys
 from edgetrain.deployment import embedded, process
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.targets import make_target
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.stores.deletions import content_of
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.deletions import content_of
 from stacks.project import PROJECT
 from tests.helpers.templates.app import start_app
 from tests.helpers.walkthroughs.deployer import Deployer
 
 TWO_DAYS_LATER = """
 import functools, time
-from edgetrain.rounds import expire_updates as step
+from edgetrain.server.rounds import expire_updates as step
 
 step.expire_updates = functools.partial(step.expire_updates, clock=lambda: time.time() + 2 * 86_400)
 """

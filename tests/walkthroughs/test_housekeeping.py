@@ -16,8 +16,8 @@ from edgetrain.deployment.targets import make_target
 from edgetrain.errors import DeviceRefused, ModelNotFound, RunNotFound
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.current_task import read_index
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.current_task import read_index
 from stacks.project import PROJECT
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.shell import Shell

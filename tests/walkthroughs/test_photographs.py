@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from edgetrain.deployment import process
-from edgetrain.detection.images import read_image
 from edgetrain.errors import PackageMissing
-from edgetrain.runtime.detector import Detector
-from edgetrain.tasks.backbone_table import DINOV2
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.tasks.pretrained.table import DINOV2
 from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 from tools.coins import write_set
 

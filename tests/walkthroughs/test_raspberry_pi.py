@@ -23,7 +23,7 @@ ROUNDS = 8
 #: Prints whether the engine in C loads, and whether a compiler and TensorFlow are installed.
 INSTALLED = """
 from importlib.util import find_spec
-from edgetrain.runtime.native.library import load_library
+from edgetrain.models.runtime.native.library import load_library
 print(*map(bool, (load_library(), find_spec("ziglang"), find_spec("tensorflow"))))
 """
 

@@ -20,10 +20,10 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.version import Version
 
-from edgetrain.deployment.sources import read_application
+from edgetrain.common.application.sources import read_application
 from edgetrain.deployment.uv import uv_command, uv_environment
-from edgetrain.runtime.native.build import TARGETS
-from edgetrain.runtime.native.library import file_name
+from edgetrain.models.runtime.native.build import TARGETS
+from edgetrain.models.runtime.native.library import file_name
 from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.project import ROOT
 
@@ -193,7 +193,16 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
     handler = mine / "lambdas" / "start_run" / "handler.py"
     handler.write_text(handler.read_text() + "\n# changed\n")
     installation.run(
-        "python", "-m", "edgetrain.deployment.node", "npx", "cdk", "synth", "--quiet", "-c", "target=host", folder=mine
+        "python",
+        "-m",
+        "edgetrain.common.application.node",
+        "npx",
+        "cdk",
+        "synth",
+        "--quiet",
+        "-c",
+        "target=host",
+        folder=mine,
     )
     deployed = {zipfile.Path(path, "handler.py").read_text() for path in (mine / "cdk.out").glob("handlers/*.zip")}
     assert handler.read_text() in deployed

@@ -11,8 +11,8 @@ from opacus.accountants import PRVAccountant, RDPAccountant
 
 import edgetrain
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
-from edgetrain.runtime.trainers.calls import Misused
-from edgetrain.runtime.trainers.dp_sgd import call_train
+from edgetrain.models.runtime.trainers.calls import Misused
+from edgetrain.models.runtime.trainers.dp_sgd import call_train
 
 EXAMPLE = Path(__file__).parents[2] / "examples/own_trainer/opacus_digits.py"
 ROUNDS, STEPS, RATE, NOISE = 6, 10, 0.1, 1.1

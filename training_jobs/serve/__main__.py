@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.stores.base import ObjectStore
+from edgetrain.storage.base import ObjectStore
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.counts import CountsWriter
 from training_jobs.serve.models import Models, NotLoaded
@@ -75,9 +75,9 @@ def _open_counts(table: str) -> CountsWriter:
     """Return the writer of counts into the state table. Its time-outs are short, because a request waits for it."""
     import boto3
 
-    from edgetrain.stores.aws_clients import ClientOptions, create_client
-    from edgetrain.stores.fleet.monitoring import MonitoringStore
-    from edgetrain.stores.rows import TableRows
+    from edgetrain.server.state.fleet.monitoring import MonitoringStore
+    from edgetrain.storage.aws_clients import ClientOptions, create_client
+    from edgetrain.storage.rows import TableRows
 
     client = create_client(boto3.Session(), "dynamodb", ClientOptions(connect_timeout=1, read_timeout=2, attempts=2))
     return CountsWriter(MonitoringStore(TableRows(client, table)).receive, log)
@@ -89,8 +89,8 @@ def _open_store(bucket: str | None) -> ObjectStore | None:
         return None
     import boto3
 
-    from edgetrain.stores.aws_clients import ClientOptions, create_client
-    from edgetrain.stores.s3 import S3ObjectStore
+    from edgetrain.storage.aws_clients import ClientOptions, create_client
+    from edgetrain.storage.s3 import S3ObjectStore
 
     return S3ObjectStore(create_client(boto3.Session(), "s3", ClientOptions(read_timeout=30, attempts=4)), bucket)
 

@@ -12,13 +12,13 @@ from werkzeug.wrappers import Request, Response
 
 from edgetrain import limits
 from edgetrain.contracts.drift import Counts
-from edgetrain.detection.images import read_image
 from edgetrain.errors import InputInvalid, PictureInvalid, SelfTestFailed
-from edgetrain.fleet.histograms import add_counts
-from edgetrain.prediction.bounds import check_count
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_body
-from edgetrain.prediction.refusals import IMAGE_CODES, TOO_LARGE, WRONG_INPUT_TYPE
+from edgetrain.federated.fleet.histograms import add_counts
+from edgetrain.inputs.bounds import check_count
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.inputs.refusals import IMAGE_CODES, TOO_LARGE, WRONG_INPUT_TYPE
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_body
 from training_jobs.serve.counts import CountsWriter
 from training_jobs.serve.models import Log, Models, NotLoaded
 from training_jobs.serve.pool import Busy

@@ -15,8 +15,8 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, ReceivedCounts
-from edgetrain.fleet.drift import find_outside
-from edgetrain.fleet.histograms import add_counts, trim_counts
+from edgetrain.federated.fleet.drift import find_outside
+from edgetrain.federated.fleet.histograms import add_counts, trim_counts
 from training_jobs.serve.models import Log
 from training_jobs.serve.versions import Version
 

@@ -9,9 +9,9 @@ from typing import Final, TypeVar
 
 from edgetrain import keys, limits
 from edgetrain.errors import SelfTestFailed, TransientError
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.self_test import load_tested
-from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.self_test import load_tested
+from edgetrain.models.runtime.frozen_model import FrozenModel
 from training_jobs.serve.versions import Registry, Version
 
 Result = TypeVar("Result")

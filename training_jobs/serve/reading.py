@@ -11,8 +11,8 @@ from urllib.parse import unquote
 from werkzeug.wrappers import Request
 
 from edgetrain import keys, limits
-from edgetrain.prediction.refusals import LOG_OPTIONS
-from edgetrain.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
+from edgetrain.inputs.refusals import LOG_OPTIONS
+from edgetrain.inputs.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 
 IMAGES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"

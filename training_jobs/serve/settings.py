@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.cores import usable_cores
 from edgetrain.errors import UsageError
-from edgetrain.support.cores import usable_cores
 from training_jobs.folders import JobFolders
 
 #: Set by SageMaker if a container must not use port 8080.

@@ -15,8 +15,8 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import GoldenTest, Manifest, ServedPointer
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.prediction.versions import add_attached_onnx, check_usable, list_needed_files
-from edgetrain.stores.base import ObjectStore, find_record, parse_record, read_verified
+from edgetrain.models.inference.versions import add_attached_onnx, check_usable, list_needed_files
+from edgetrain.storage.base import ObjectStore, find_record, parse_record, read_verified
 
 FIRST_VERSION: Final = 1
 

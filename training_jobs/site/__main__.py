@@ -9,9 +9,9 @@ import sys
 
 from edgetrain import limits
 from edgetrain.contracts.sites.hyperparameters import event_of
-from edgetrain.lambda_entry.site_entry import worker_step
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.deployment.handlers.site_entry import worker_step
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from training_jobs.folders import JobFolders
 
 

@@ -9,8 +9,8 @@ from typing import Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.deployment.copies import write_application
-from edgetrain.deployment.node import is_new_enough
+from edgetrain.common.application.copies import write_application
+from edgetrain.common.application.node import is_new_enough
 
 NEXT = """\
 Try next, in {folder}:
@@ -32,6 +32,6 @@ def app(
     """
     write_application(folder)
     has_node = shutil.which("npm") and is_new_enough(shutil.which("node"))
-    node = "" if has_node else f"{shlex.quote(sys.executable)} -m edgetrain.deployment.node "
+    node = "" if has_node else f"{shlex.quote(sys.executable)} -m edgetrain.common.application.node "
     console.result(str(folder))
     console.note(NEXT.format(folder=folder, node=node))

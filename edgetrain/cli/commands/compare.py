@@ -9,8 +9,8 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.display.following import watch_to_success
 from edgetrain.cli.options import TaskOption
+from edgetrain.common.options import flag
 from edgetrain.errors import Interrupted, UsageError
-from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment

@@ -11,8 +11,8 @@ from edgetrain.cli import console
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import TaskOption
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.tasks.backbone_table import describe_choices
+from edgetrain.datasets.options import DataOptions
+from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -63,7 +63,7 @@ def _listed(counts: Mapping[str, int]) -> str:
 
 
 def _show(document: "ImportDocument", task: str) -> None:
-    from edgetrain.text.names import listed
+    from edgetrain.common.text.names import listed
 
     sizes, is_text = document.examples_per_client.values(), document.is_text
     console.result(

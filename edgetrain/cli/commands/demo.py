@@ -9,8 +9,8 @@ from edgetrain.cli import advice
 from edgetrain.cli.demos import browsers, central, federation, see, sites
 from edgetrain.cli.groups import CONTEXT, Commands, Group
 from edgetrain.cli.options import Json
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
-from edgetrain.text.paths import from_home
 
 #: The demonstrations that are also hidden commands of their own, such as `demo-see`.
 WITH_HYPHEN: Final[dict[str, Callable[..., None]]] = {

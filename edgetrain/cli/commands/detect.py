@@ -73,7 +73,7 @@ def detect(
     as_json: bool,
 ) -> None:
     """Detect objects in an image with the deployed API; print them, and draw them with --out."""
-    from edgetrain.detection.images import read_image
+    from edgetrain.inputs.images.decoding import read_image
     from edgetrain.sdk.detection.api_client import DetectionApi, http_send
     from edgetrain.sdk.detection.public import read_image_bytes
 
@@ -84,7 +84,7 @@ def detect(
     api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send())
     found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
-        from edgetrain.detection.drawing import draw
+        from edgetrain.models.detection.drawing import draw
 
         write_image(draw(read.rgb, found.detections), out)
         found = found.model_copy(update={"out": str(out.absolute())})

@@ -15,16 +15,16 @@ from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_call, signals_interrupt
 from edgetrain.cli.option_tables import with_notation_options
 from edgetrain.cli.options import Cores
-from edgetrain.device.conditions import Condition
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import DataOptions
 
 if TYPE_CHECKING:
     from io import BufferedIOBase
 
-    from edgetrain.device.sharing import Sharing
-    from edgetrain.device.terms import Terms
-    from edgetrain.device.training import Contribution
+    from edgetrain.clients.device.sharing import Sharing
+    from edgetrain.clients.device.terms import Terms
+    from edgetrain.clients.device.training import Contribution
 
 group = new_group("Use this machine as a device: enrol it, run the newest model, or train in a federation.")
 
@@ -114,9 +114,9 @@ def enrol(
     folder: Folder = None,
 ) -> None:
     """Enrol this machine: create its key and register it with a deployment."""
-    from edgetrain.device.disk import Disk
-    from edgetrain.device.enrolling import join
-    from edgetrain.device.http import UrllibHttp
+    from edgetrain.clients.device.disk import Disk
+    from edgetrain.clients.device.enrolling import join
+    from edgetrain.clients.device.http import UrllibHttp
 
     identity = join(_folder(folder), api, code, UrllibHttp(), Disk())
     console.result_with_advice(
@@ -252,15 +252,15 @@ def run(
     options: DataOptions,
 ) -> None:
     """Run the newest model version, and print a line of JSON for each row, array, image or window. Continues to work offline."""
-    from edgetrain.device.background import Background
-    from edgetrain.device.http import UrllibHttp
-    from edgetrain.device.keeping import KeepOptions
-    from edgetrain.device.own_model import OwnModel
-    from edgetrain.device.running import Pauses, Runner
-    from edgetrain.device.sources import choose_source
-    from edgetrain.device.starting import open_device, open_training
-    from edgetrain.sdk.data.sources import parse_table_options
-    from edgetrain.text.durations import parse_duration
+    from edgetrain.clients.device.background import Background
+    from edgetrain.clients.device.http import UrllibHttp
+    from edgetrain.clients.device.keeping import KeepOptions
+    from edgetrain.clients.device.own_model import OwnModel
+    from edgetrain.clients.device.running import Pauses, Runner
+    from edgetrain.clients.device.sources import choose_source
+    from edgetrain.clients.device.starting import open_device, open_training
+    from edgetrain.common.text.durations import parse_duration
+    from edgetrain.datasets.from_options import parse_table_options
 
     if delegate is not None and model is None:
         raise UsageError(
@@ -385,8 +385,8 @@ def train(
     folder: Folder = None,
 ) -> None:
     """Take part in a federation: train its model on your own examples, which stay on this machine."""
-    from edgetrain.device.http import UrllibHttp
-    from edgetrain.device.starting import open_participant
+    from edgetrain.clients.device.http import UrllibHttp
+    from edgetrain.clients.device.starting import open_participant
 
     if once and every is not None:
         raise UsageError("--once asks for work only once: leave out --every")
@@ -430,8 +430,8 @@ class _Allowed(NamedTuple):
 
 def _choose_sharing(task: str, allowed: _Allowed) -> "Sharing":
     """Return the terms on which counts leave, or raise `UsageError` if the other options or the policy forbid them."""
-    from edgetrain.device.sharing import Sharing
-    from edgetrain.device.terms import terms_of_options
+    from edgetrain.clients.device.sharing import Sharing
+    from edgetrain.clients.device.terms import terms_of_options
 
     if allowed.policy is None:
         return Sharing(terms_of_options(task, max_epsilon=allowed.max_epsilon, no_metrics=allowed.no_metrics))
@@ -448,8 +448,8 @@ def _refuse_without_training(**options: object) -> None:
 
 def _terms(task: str, data: Path | None, allowed: _Allowed, option: str) -> tuple[Path, "Terms"]:
     """Return the folder with the examples, and what the options for training allow. `option` is the one that gives `data`."""
-    from edgetrain.device.allowed_code import identify_code
-    from edgetrain.device.terms import terms_of_options
+    from edgetrain.clients.device.allowed_code import identify_code
+    from edgetrain.clients.device.terms import terms_of_options
 
     policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent = allowed
     codes = [identify_code(given) for given in allow_code or ()]

@@ -7,7 +7,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.commands.rollout import print_progress
 from edgetrain.cli.groups import new_group
-from edgetrain.text.printable import printable
+from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment

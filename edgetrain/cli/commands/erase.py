@@ -57,8 +57,8 @@ def _ask(task: str, client: str) -> None:
 
 
 def _show(document: "ErasedDocument") -> None:
-    from edgetrain.reporting.numbers import counted
-    from edgetrain.text.numbers import named_ranges
+    from edgetrain.common.text.numbers import named_ranges
+    from edgetrain.server.reports.numbers import counted
 
     console.result(
         f"erased client {document.client} of task {document.task}: {counted(document.deleted_objects, 'object')} deleted"

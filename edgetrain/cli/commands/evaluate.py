@@ -10,8 +10,8 @@ from edgetrain.cli.display.verdicts import show_evaluation
 from edgetrain.cli.numbers import parse_version
 from edgetrain.cli.option_tables import with_measuring_options
 from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import DataOptions
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment

@@ -5,12 +5,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from edgetrain.checks.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.confirming import InterfaceOption, confirm_change
 from edgetrain.cli.display.following import follow_started
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
+from edgetrain.server.validation.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment

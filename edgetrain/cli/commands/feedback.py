@@ -73,8 +73,8 @@ def show(
     as_json: bool,
 ) -> None:
     """Show one corrected image: print its boxes, and write the image with the boxes to a file."""
-    from edgetrain.detection.drawing import draw
-    from edgetrain.detection.images import read_image
+    from edgetrain.inputs.images.decoding import read_image
+    from edgetrain.models.detection.drawing import draw
     from edgetrain.sdk.feedback.documents import FeedbackShownDocument
 
     file = checked_ending(out or Path("feedback", f"{feedback_id}.jpg"))

@@ -13,8 +13,8 @@ from edgetrain.cli.display import int8, scores
 from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import TaskArgument, VersionOption
+from edgetrain.common.text.printable import printable
 from edgetrain.errors import DataInvalid
-from edgetrain.text.printable import printable
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -100,7 +100,7 @@ def show(
 ) -> None:
     """Show a version: its metrics, its origin, its files, and how it does in use."""
     from edgetrain.contracts.metrics import CLIENT_MEANS, heading_of
-    from edgetrain.fleet.drift_words import BLIND_SPOT
+    from edgetrain.federated.fleet.drift_words import BLIND_SPOT
 
     document = deployment.models.show(task, version)
     if as_json:

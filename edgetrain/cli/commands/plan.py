@@ -2,12 +2,12 @@
 
 from typing import TYPE_CHECKING, Any
 
-from edgetrain.checks.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.display.scores import words_of
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
 from edgetrain.cli.options import CloudName
+from edgetrain.server.validation.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 
 if TYPE_CHECKING:
     from edgetrain.contracts.estimates import PlanDocument
@@ -36,8 +36,8 @@ def plan(
 def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
     """Print a plan and its assumptions."""
     from edgetrain.federated.privacy.conditions import describe_example_epsilon
-    from edgetrain.reporting import numbers
-    from edgetrain.reporting.work import describe_trainer_settings
+    from edgetrain.server.reports import numbers
+    from edgetrain.server.reports.work import describe_trainer_settings
 
     rounds, clients = numbers.counted(found.rounds, "round"), numbers.counted(found.clients_per_round, "client")
     console.result(f"{found.task}: {rounds} of {clients}")

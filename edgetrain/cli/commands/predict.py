@@ -11,10 +11,10 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
 from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.printable import shortened
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.text.paths import from_home
-from edgetrain.text.printable import shortened
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -53,9 +53,9 @@ def predict(
     """
     from dataclasses import replace
 
+    from edgetrain.common.whole_files import replace_file
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
-    from edgetrain.support.whole_files import replace_file
 
     paths, folder = [*map(from_home, [*(inputs or ()), *([] if table is None else [table])])], from_home(model)
     if not paths:

@@ -40,9 +40,9 @@ def plan(
     as_json: bool,
 ) -> None:
     """Calculate the noise for an epsilon, or the epsilon for a noise multiplier. Needs no cloud."""
-    from edgetrain.checks.inputs import parse_input
     from edgetrain.federated.privacy.planning import plan_privacy
     from edgetrain.sdk.runs.inputs import compose
+    from edgetrain.server.validation.inputs import parse_input
 
     wanted = compose("planned", run_options, None if delta is None else {"privacy": {"delta": delta}})
     found = plan_privacy(parse_input(wanted.input).fitted_to(clients), clients)

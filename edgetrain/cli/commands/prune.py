@@ -40,7 +40,7 @@ def prune(
     It first shows what would go, and what stays and why. What is live, rolled out, a fallback or in use always stays, and so do the
     records of privacy and lineage. If the command is interrupted, run it again.
     """
-    from edgetrain.reporting.numbers import counted, size
+    from edgetrain.server.reports.numbers import counted, size
 
     if yes and dry_run:
         raise UsageError("--yes deletes and --dry-run does not: expected one of them")

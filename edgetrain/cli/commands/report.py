@@ -35,8 +35,8 @@ def report(
 
     The file works offline. With several runs, the report compares them.
     """
+    from edgetrain.common.whole_files import replace_file
     from edgetrain.sdk.runs.documents import ReportDocument
-    from edgetrain.support.whole_files import replace_file
 
     body = deployment.report(*runs).encode()
     try:

@@ -8,7 +8,7 @@ from edgetrain.cli import console
 from edgetrain.cli.confirming import WorseOption, confirm_worse
 from edgetrain.cli.numbers import percent as whole_percent
 from edgetrain.cli.options import TaskArgument
-from edgetrain.text.printable import printable
+from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
     from edgetrain.contracts.devices import RolloutDocument
@@ -89,7 +89,7 @@ def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> 
 
 def print_progress(done: "RolloutDocument") -> None:
     """Print why a roll-out has halted, or how far its stages are, if either applies."""
-    from edgetrain.fleet.stage_plans import describe_progress
+    from edgetrain.federated.fleet.stage_plans import describe_progress
 
     if (progress := describe_progress(done)) is not None:
         console.result_with_advice(" ".join(printable(progress).split()))

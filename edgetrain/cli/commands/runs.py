@@ -105,7 +105,7 @@ def resume(
 
 
 def _show(document: "RunDocument") -> None:
-    from edgetrain.reporting.work import describe_trainer_settings
+    from edgetrain.server.reports.work import describe_trainer_settings
 
     run_input, has_learner = document.input, "learner" in (document.trainer_settings or {})
     rounds = [

@@ -4,12 +4,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from edgetrain.checks.run_options import RUN_TOPICS, name_option
 from edgetrain.cli import console
 from edgetrain.cli.confirming import InterfaceOption
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, read_input, with_run_options
 from edgetrain.errors import RunFailed, UsageError
+from edgetrain.server.validation.run_options import RUN_TOPICS, name_option
 
 if TYPE_CHECKING:
     from edgetrain.contracts.schedules import Attempt, ScheduleEntry
@@ -113,9 +113,9 @@ def _describe_outcome(attempt: "Attempt") -> str:
 
 
 def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
-    from edgetrain.fleet.stage_plans import format_stage_options
-    from edgetrain.reporting.numbers import dollars
-    from edgetrain.text.durations import format_duration
+    from edgetrain.common.text.durations import format_duration
+    from edgetrain.federated.fleet.stage_plans import format_stage_options
+    from edgetrain.server.reports.numbers import dollars
 
     if not entries:
         console.note("There is no schedule: set one with `edgetrain schedule TASK --every 7d --monthly-dollars 5`.")

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from edgetrain.checks.run_options import RUN, RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.advice import RUNNING
 from edgetrain.cli.display.following import closing_words, line_of, note_privacy
@@ -15,9 +14,10 @@ from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.cli.options import Cores
 from edgetrain.cli.repeating import format_changed
+from edgetrain.datasets.options import DATA_TOPICS, FOLDERS, DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import DATA_TOPICS, FOLDERS, DataOptions
-from edgetrain.tasks.backbone_table import describe_choices
+from edgetrain.server.validation.run_options import RUN, RUN_TOPICS, USUAL_RUN_OPTIONS
+from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
     from edgetrain.sdk.runs.documents import RoundDocument

@@ -56,7 +56,7 @@ def new(
 ) -> None:
     """Write a policy for an invitation."""
     from edgetrain.cli.site_budget import chosen_budget
-    from edgetrain.device.identity import is_on_this_machine
+    from edgetrain.clients.device.identity import is_on_this_machine
     from edgetrain.keys import is_id
     from edgetrain.sdk.sites.owner import new_site
 

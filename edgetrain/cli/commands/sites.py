@@ -54,7 +54,7 @@ def invite(
 @group.command("list")
 def list_(*, deployment: "Deployment", as_json: bool) -> None:
     """List the sites that have joined."""
-    from edgetrain.stores.fleet.sites import region_of
+    from edgetrain.server.state.fleet.sites import region_of
 
     listed = deployment.sites.list()
     if as_json:

@@ -11,11 +11,11 @@ from edgetrain.cli import console
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.option_tables import with_data_options, with_input_options
 from edgetrain.cli.options import CloudName, TaskOrFileArgument
+from edgetrain.common.text.paths import from_home
+from edgetrain.datasets.formats import find_format
+from edgetrain.datasets.options import DataOptions, format_options
 from edgetrain.errors import CloudNotRunning, NotDeployed, TaskInvalid, UsageError
-from edgetrain.sdk.data.formats import find_format
-from edgetrain.sdk.data.options import DataOptions, format_options
-from edgetrain.tasks.backbone_table import describe_choices
-from edgetrain.text.paths import from_home
+from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -75,8 +75,8 @@ def show(
 ) -> None:
     """Show a task: its examples, labels and models, and each training setting with its origin."""
     from edgetrain.inputs.declarations import find_settings
-    from edgetrain.reporting import numbers
-    from edgetrain.runtime.engines import engine_of
+    from edgetrain.models.runtime.engines import engine_of
+    from edgetrain.server.reports import numbers
     from edgetrain.tasks.compiler.building import chosen_model, described
     from edgetrain.tasks.registry import get_task_lazily
 

@@ -14,11 +14,11 @@ from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.numbers import parse_version, share
 from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import TaskOption
-from edgetrain.deployment.places import make_importable, project_dir
+from edgetrain.common.application.places import make_importable, project_dir
+from edgetrain.common.options import flag
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import Interrupted, UsageError
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.support.options import flag
-from edgetrain.tasks.backbone_table import describe_choices
+from edgetrain.tasks.pretrained.table import describe_choices
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -223,7 +223,7 @@ def _tell(document: "TrainingDocument") -> None:
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     from edgetrain.datasets.sources import ClientSource
-    from edgetrain.judging.verdicts import verdict_of
+    from edgetrain.models.evaluation.verdicts import verdict_of
     from edgetrain.sdk.documents import TrainDocument
     from edgetrain.sdk.tasks.growth_advice import TaskData
     from edgetrain.sdk.tasks.proposals import open_or_generate_task

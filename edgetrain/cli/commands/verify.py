@@ -51,7 +51,7 @@ def verify(
 
 def _deleted(document: "VerifiedRunDocument") -> str:
     """Return which rounds can no longer be recomputed, and why; nothing if no update was deleted on purpose."""
-    from edgetrain.text.numbers import named_ranges
+    from edgetrain.common.text.numbers import named_ranges
 
     rounds: dict[str, list[int]] = {}
     for round_ in document.rounds:

@@ -8,7 +8,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.commands import share
 from edgetrain.cli.groups import new_group
-from edgetrain.deployment.places import application_dir
+from edgetrain.common.application.places import application_dir
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:

@@ -86,7 +86,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
     from edgetrain.sdk.data.client_tests import hold_out
     from edgetrain.sdk.users.accounts import invite
     from edgetrain.sdk.users.sign_in import connect_sign_in
-    from edgetrain.stores.starting import start_or_resume
+    from edgetrain.server.state.starting import start_or_resume
 
     if host is not None:
         check_own(host)

@@ -163,7 +163,7 @@ def train(session: "Session") -> "RunDocument":
         EdgetrainError: the run failed; the class is that of the run's error.
     """
     from edgetrain.sdk.runs.public import Run
-    from edgetrain.stores.starting import start_or_resume
+    from edgetrain.server.state.starting import start_or_resume
 
     run = Run(session, start_or_resume(session.federation, {"task": TASK, "rounds": ROUNDS}))
     watch_to_success(run, console.stderr())

@@ -3,8 +3,8 @@
 import io
 from typing import Final
 
+from edgetrain.common.installation import install_command
 from edgetrain.errors import ExtraMissing
-from edgetrain.support.installation import install_command
 
 #: Photograph -> label of the object that the pretrained detector finds in it.
 PHOTOGRAPHS: Final = {"astronaut": "Person", "chelsea": "Cat", "coffee": "Coffee cup"}

@@ -132,8 +132,8 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
 
 def _look(connection: "Connection", images: dict[str, bytes], out: Path, say: Say) -> "Iterator[LookedAt]":
     """Send each photograph to the API as the machine user, and write it with its boxes to `out`."""
-    from edgetrain.detection.drawing import draw
-    from edgetrain.detection.images import read_image
+    from edgetrain.inputs.images.decoding import read_image
+    from edgetrain.models.detection.drawing import draw
     from edgetrain.sdk.cloud.outputs import read_outputs
     from edgetrain.sdk.detection.api_client import DetectionApi, http_send
     from edgetrain.sdk.models.documents import LookedAt

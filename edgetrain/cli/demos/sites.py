@@ -16,8 +16,8 @@ from edgetrain.cli.demos.federation import CLOUD, SUMMARY, fresh_cloud
 from edgetrain.cli.display.following import watch_to_success
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.steps import Say, Steps
+from edgetrain.common.reporter import SILENT
 from edgetrain.errors import EdgetrainError, Interrupted
-from edgetrain.sdk.reporter import SILENT
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
@@ -56,7 +56,7 @@ def demo_sites(
     Starts a separate embedded cloud with five accounts. The operator has no data: it writes a task from public bounds, and trains it
     with the secure aggregation and the noise that the hospitals require. Then it tries to read the data, and is denied.
     """
-    from edgetrain.reporting.numbers import metric
+    from edgetrain.server.reports.numbers import metric
 
     out.mkdir(parents=True, exist_ok=True)
     (out / SUMMARY).unlink(missing_ok=True)
@@ -209,7 +209,7 @@ def _denials(operator: "Connection", folder: Path, bucket: str, say: Say) -> dic
     from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK, prefix_of
     from edgetrain.sdk.cloud.accounts import connect_account
     from edgetrain.sdk.cloud.outputs import stack_outputs
-    from edgetrain.stores.failures import code_of
+    from edgetrain.storage.failures import code_of
 
     account, region = next(iter(PLACES.values()))
     names = stack_outputs(connect_account(folder, account), prefix_of() + SITE_STACK)

@@ -4,9 +4,9 @@ import math
 from typing import Final
 
 from edgetrain.cli import console
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import Description
 from edgetrain.contracts.sites.descriptions import ColumnDescription
-from edgetrain.text.figures import counted
 
 HEADER: Final = ("column", "kind", "values", "gaps", "mean", "deviation", "distribution")
 #: The heights of a histogram's bars; the first is for an empty bin.

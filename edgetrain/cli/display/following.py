@@ -265,7 +265,7 @@ def line_of(round_: "RoundDocument", rounds: int | None) -> str:
 
 def closing_words(document: "RunDocument") -> str:
     """Describe the result of a successful run in one sentence."""
-    from edgetrain.detection.baselines import worse_than_constant
+    from edgetrain.models.detection.baselines import worse_than_constant
 
     count = len(document.rounds)
     rounds = f"{count} round{'' if count == 1 else 's'}"

@@ -9,14 +9,14 @@ if TYPE_CHECKING:
 
 def shown(name: str, value: float, deviation: float | None = None) -> str:
     """Return a metric's value with its unit: `95.0 %`, `3.21`. `deviation` is that of its noise."""
-    from edgetrain.reporting import numbers
+    from edgetrain.server.reports import numbers
 
     return numbers.metric(name, value, deviation).replace("\u00a0", " ").replace("\u2011", "-")
 
 
 def decimal(value: float | None) -> str:
     """Format a metric's value, usually with four decimals."""
-    from edgetrain.text.figures import format_decimal
+    from edgetrain.common.text.figures import format_decimal
 
     return "-" if value is None else format_decimal(value)
 

@@ -4,8 +4,8 @@ from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
-from edgetrain.reporting import numbers
-from edgetrain.text.figures import counted
+from edgetrain.common.text.figures import counted
+from edgetrain.server.reports import numbers
 
 if TYPE_CHECKING:
     from edgetrain.contracts import AuditRecord, SiteColumns, SiteComparison

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Final
 
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
-from edgetrain.text.printable import shortened
+from edgetrain.common.text.printable import shortened
 
 if TYPE_CHECKING:
     from edgetrain.contracts.evaluations import Evaluation
@@ -17,8 +17,8 @@ MAX_CLIENTS: Final = 5
 
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     """Print the verdict, if the model was measured. `by_class` adds the worst classes, for a training that has no report."""
-    from edgetrain.detection.verdicts import counts_in_words, worst_first
-    from edgetrain.text.figures import counted
+    from edgetrain.common.text.figures import counted
+    from edgetrain.models.evaluation.detectors import counts_in_words, worst_first
 
     if verdict is None:
         return
@@ -38,7 +38,7 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
 
 def show_evaluation(evaluation: "Evaluation") -> None:
     """Print the results of a version that was measured without training, and their verdict."""
-    from edgetrain.text.figures import counted
+    from edgetrain.common.text.figures import counted
 
     for note in evaluation.notes:
         console.note(shortened(note))

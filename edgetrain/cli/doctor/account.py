@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.cli.doctor import operators, serverless
 from edgetrain.sdk.cloud.outputs import stack_names
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
-from edgetrain.stores.failures import code_of
+from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection

@@ -16,14 +16,14 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.cli.browser import find_browser
-from edgetrain.deployment.node import node_environment
+from edgetrain.common.application.node import node_environment
+from edgetrain.common.application.places import application_dir, is_application, project_dir
+from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD, install_command, unsupported_versions
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler
-from edgetrain.deployment.places import application_dir, is_application, project_dir
 from edgetrain.deployment.targets import AWS_PYTHON, NEWEST_MANYLINUX
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.runtime.native.library import MACHINES
+from edgetrain.models.runtime.native.library import MACHINES
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
-from edgetrain.support.installation import OF_TASKS, OF_THE_CLOUD, install_command, unsupported_versions
 
 #: Minor versions of Python 3 (pyproject.toml, README).
 PYTHONS: Final = range(11, 14)

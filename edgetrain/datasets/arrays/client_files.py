@@ -11,24 +11,24 @@ from typing import Any, ClassVar, Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.copies import Beginnings, find_copies
 from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files
-from edgetrain.datasets.neighbours import Neighbours
+from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import HoldOut as HoldOut
 from edgetrain.datasets.owners import RENAMED, client_ids
-from edgetrain.datasets.sides import Sides
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.splits import TRAINED_ON, are_splits, is_held_out, resembles_held_out
-from edgetrain.datasets.train_test_split import HoldOut as HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.runtime.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
-from edgetrain.support.array_types import Array
+from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
-from edgetrain.text.classes import Classes, note_other_classes
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import listed
-from edgetrain.text.remarks import Remarks
 
 WITHOUT_EXAMPLES: Final = "Skipped, because they have no examples"
 LIKE_A_TEST_SET: Final = (

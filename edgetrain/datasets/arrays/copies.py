@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import numpy.typing as npt
 
-from edgetrain.text.remarks import Remarks
+from edgetrain.common.text.remarks import Remarks
 
 #: Names that Windows, macOS, browsers and people give to copies.
 COPY: Final = re.compile(r"\(\d+\)|(?:^|[\W_])(?:copy|copie|copia|kopie)(?:[\W_]|$)", re.IGNORECASE)

@@ -8,15 +8,15 @@ from typing import Any, ClassVar
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.client_parts import make_parts
-from edgetrain.datasets.neighbours import Neighbours
+from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids
-from edgetrain.datasets.sides import Sides
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, checked_examples
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
-from edgetrain.text.remarks import Remarks
 
 #: `x`, `y`, and perhaps the examples' weights.
 Arrays = tuple[npt.NDArray[Any], ...]

@@ -12,15 +12,15 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from edgetrain import keys
+from edgetrain.common.text.folders import files_in
+from edgetrain.common.text.json_files import read_member, read_members
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.arrays import leaf_text
 from edgetrain.datasets.arrays.leaf_samples import read_samples, read_user_lists
 from edgetrain.datasets.sources import MAX_EXAMPLES, ClientPart, ClientSource, check_client_id
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
-from edgetrain.text.folders import files_in
-from edgetrain.text.json_files import read_member, read_members
-from edgetrain.text.names import listed
-from edgetrain.text.values import whole_of
 
 #: The two halves of a data set, and whether they are for testing.
 HALVES: Final = {"train": False, "test": True}

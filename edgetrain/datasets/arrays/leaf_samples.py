@@ -7,14 +7,14 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.values import number_of
 from edgetrain.datasets.arrays.leaf_text import has_text, read_next, read_texts
 from edgetrain.datasets.sources import checked_examples
 from edgetrain.errors import DataFileInvalid
-from edgetrain.runtime.examples import check_form
-from edgetrain.support.array_types import Array
+from edgetrain.inputs.arrays.examples import check_form
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import Classes
-from edgetrain.text.values import number_of
 
 
 def read_user_lists(where: str, data: Any) -> tuple[list[Any], list[Any]]:

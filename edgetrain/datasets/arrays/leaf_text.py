@@ -6,9 +6,9 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.characters import UNKNOWN, Alphabet
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
-from edgetrain.text.characters import UNKNOWN, Alphabet
 
 #: A role's examples are in memory together: some 250 bytes each. The longest role of Shakespeare has some 60,000.
 MAX_EXAMPLES: Final = 200_000

@@ -12,6 +12,8 @@ from typing import Any, ClassVar, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotations import Annotations
 from edgetrain.datasets.boxes.checks import BOX, Boxes, cut
 from edgetrain.datasets.boxes.classes import match_categories, own_classes
@@ -22,12 +24,10 @@ from edgetrain.datasets.boxes.orientation import Frame, is_size_before_turn, upr
 from edgetrain.datasets.boxes.subsets import Subset, join_subsets
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
-from edgetrain.detection.images import UNREADABLE, UPPER_BITS, fitting
-from edgetrain.detection.photographs import Header, read_header, scale
 from edgetrain.errors import DataFileInvalid, PictureInvalid
+from edgetrain.inputs.images.decoding import UNREADABLE, UPPER_BITS, fitting
+from edgetrain.inputs.images.photographs import Header, read_header, scale
 from edgetrain.limits import DETECTION_SIDE
-from edgetrain.support.cores import usable_cores
-from edgetrain.text.remarks import Remarks
 
 #: Images that are processed together, and those that show how a file treats EXIF's orientation.
 AT_ONCE: Final = 256

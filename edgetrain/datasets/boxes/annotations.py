@@ -8,7 +8,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.text.values import number_of
+from edgetrain.common.text.values import number_of
 
 #: An object in an image: the rows of its image and category, and its box (x, y, width, height) in pixels. `drawn`: as an outline.
 THING: Final = np.dtype(

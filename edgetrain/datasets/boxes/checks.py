@@ -7,8 +7,8 @@ from typing import Any, Final, overload
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.detection.centres import OBJECT_NUMBERS
 from edgetrain.errors import DataFileInvalid
+from edgetrain.models.detection.centres import OBJECT_NUMBERS
 
 Numbers = npt.NDArray[np.float64]
 
@@ -88,7 +88,7 @@ def check_boxes(boxes: Numbers, sizes: Numbers) -> None:
 
 
 def encode_objects(boxes: Iterable[Box], width: int, height: int, most: int) -> npt.NDArray[np.float32]:
-    """Return rows [most, 6] for the boxes in an image, the largest first (`edgetrain.detection.centres`); the rest is -1 and zeros."""
+    """Return rows [most, 6] for an image's boxes, the largest first (`edgetrain.models.detection.centres`); the rest is -1 and zeros."""
     rows: list[tuple[Any, ...]] = []
     for box in sorted(boxes, key=lambda box: -box.width * box.height)[:most]:
         edges = (box.xmin / width, box.ymin / height, (box.xmin + box.width) / width, (box.ymin + box.height) / height)

@@ -7,11 +7,11 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.coco_file import Category
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import Classes, note_other_classes
-from edgetrain.text.names import listed, plain
-from edgetrain.text.remarks import Remarks
 
 #: Programs' names for a category that is not a class.
 NOTHING: Final = frozenset({"background", "ignore"})

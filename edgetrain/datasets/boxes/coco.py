@@ -6,6 +6,8 @@ from typing import ClassVar, Final
 
 import numpy as np
 
+from edgetrain.common.text.json_files import read_member
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.checks import check_boxes
 from edgetrain.datasets.boxes.coco_file import EXPECTED, read_coco
@@ -13,8 +15,6 @@ from edgetrain.datasets.boxes.coco_layout import annotation_files, folder_of_ima
 from edgetrain.datasets.boxes.subsets import Subset
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
-from edgetrain.text.json_files import read_member
-from edgetrain.text.remarks import Remarks
 
 LABEL_STUDIO: Final = "Label Studio"
 

@@ -11,13 +11,13 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.text.json_files import read_entries, read_member
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.common.text.values import flag_of, number_of, whole_of
 from edgetrain.datasets.boxes.annotations import Annotations, AnnotationTable, read_box
 from edgetrain.datasets.boxes.checks import EXPECTED as PIXELS
 from edgetrain.datasets.boxes.formats import COCO, format_of_file
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.json_files import read_entries, read_member
-from edgetrain.text.remarks import Remarks
-from edgetrain.text.values import flag_of, number_of, whole_of
 
 EXPECTED: Final = "expected a COCO file with images, annotations and categories"
 #: The fields of an entry that are kept.

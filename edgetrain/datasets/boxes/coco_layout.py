@@ -4,14 +4,14 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.folders import files_below, folders_in
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.coco_file import Image
 from edgetrain.datasets.boxes.formats import COCO, format_of_file, refusal
 from edgetrain.datasets.boxes.image_folder import TRIED, ImageFolder, find_common_folder, normalise_path
 from edgetrain.datasets.splits import WORDS, FolderSplits, Split, recognise_split, split_name
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.folders import files_below, folders_in
-from edgetrain.text.names import listed
-from edgetrain.text.remarks import Remarks
 
 #: Words in the names of folders that hold images.
 IMAGE_NAMES: Final = frozenset({"images", "image", "imgs", "img", "jpegimages", "pictures", "photos", "data"})

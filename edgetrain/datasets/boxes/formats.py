@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.decoding import encoding_of
-from edgetrain.text.folders import files_below
-from edgetrain.text.option_words import option
 
 #: Bytes that are read of a file, and files with the same extension that are read in each folder.
 LOOKED_AT: Final = 65_536

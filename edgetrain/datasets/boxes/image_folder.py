@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import unquote
 
-from edgetrain.text.names import plain
+from edgetrain.common.text.names import plain
 
 #: The part of Label Studio's URLs for local files that precedes the path.
 LOCAL_FILES: Final = "/data/local-files/?d="

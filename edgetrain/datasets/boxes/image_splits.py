@@ -12,6 +12,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.annotations import Annotations, each_once
 from edgetrain.datasets.boxes.image_folder import ImageFolder, find_common_folder, normalise_path
 from edgetrain.datasets.boxes.subsets import Subset
@@ -19,7 +20,6 @@ from edgetrain.datasets.owners import client_ids, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split, settle
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.remarks import Remarks
 
 #: Number of clients for images without an owner; there are more if each would have too many, fewer if each would have only one.
 CLIENTS: Final = 10

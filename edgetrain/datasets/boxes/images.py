@@ -15,23 +15,23 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.checks import Box, encode_objects
 from edgetrain.datasets.decoded import Decoded
-from edgetrain.datasets.image_sides import ImageGroups
-from edgetrain.datasets.known_sides import TEST, TRAINING, UNKNOWN, VALIDATION
+from edgetrain.datasets.holdout.image_sides import ImageGroups
+from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN, VALIDATION
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
+from edgetrain.datasets.holdout.whole_clients import without_owners
 from edgetrain.datasets.owners import format_client_id
-from edgetrain.datasets.sides import Sides
 from edgetrain.datasets.sources import ClientPart, ClientSource, SourceImage
-from edgetrain.datasets.train_test_split import HoldOut, ImportHoldOut, own_test_set
-from edgetrain.datasets.whole_clients import without_owners
-from edgetrain.detection.images import read_image, resize
-from edgetrain.detection.model_choice import PRETRAINED, THUMBNAIL, ModelChoice, Survey, choose, keep
 from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
-from edgetrain.support.cores import usable_cores
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.detection.model_choice import PRETRAINED, THUMBNAIL, ModelChoice, Survey, choose, keep
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import hash_contents
-from edgetrain.text.remarks import Remarks
 
 #: The most images that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4

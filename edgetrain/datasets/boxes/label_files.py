@@ -7,17 +7,17 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.text.code_pages import decode_known
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.numbers import number_in
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.common.text.values import number_of
 from edgetrain.datasets.boxes.annotations import AnnotationTable, BoxNumbers
 from edgetrain.datasets.boxes.coco_file import Category, CocoFile, Image
 from edgetrain.datasets.boxes.subsets import Subset
 from edgetrain.datasets.splits import WORDS, Split, split_name
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.code_pages import decode_known
-from edgetrain.text.decoding import decode
-from edgetrain.text.numbers import number_in
-from edgetrain.text.option_words import option
-from edgetrain.text.remarks import Remarks
-from edgetrain.text.values import number_of
 
 #: Extensions of the images that can be read, and of all images: the others are found too, so that a remark can name the reason.
 READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})

@@ -6,8 +6,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.detection.images import SIDES_SWAPPED
-from edgetrain.detection.photographs import Header
+from edgetrain.inputs.images.decoding import SIDES_SWAPPED
+from edgetrain.inputs.images.photographs import Header
 
 Size = tuple[int, int]
 Numbers = npt.NDArray[np.float64]

@@ -4,6 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import plain
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.formats import VOC, refusal
 from edgetrain.datasets.boxes.label_files import NO_SPLIT, LabelledImages, TextFiles, absolute
@@ -11,8 +13,6 @@ from edgetrain.datasets.boxes.voc_file import VocFile, read_voc
 from edgetrain.datasets.boxes.voc_layout import assign_splits, match_images
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import plain
 
 OTHER_XML: Final = "Skipped XML files that are not in Pascal VOC format"
 NO_IMAGE: Final = "Skipped XML files whose image is missing or has another XML file"

@@ -11,12 +11,12 @@ from typing import Final, NoReturn
 from xml.etree.ElementTree import Element, TreeBuilder
 from xml.parsers import expat
 
+from edgetrain.common.text.values import flag_of
 from edgetrain.datasets.boxes.annotations import around_rotated
 from edgetrain.datasets.boxes.coco_file import NO_BOX
 from edgetrain.datasets.boxes.formats import VOC, format_of_file
 from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.values import flag_of
 
 CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
 #: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.

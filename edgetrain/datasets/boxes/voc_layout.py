@@ -8,12 +8,12 @@ from itertools import product
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.names import plain
 from edgetrain.datasets.boxes.coco_layout import IMAGE_NAMES
 from edgetrain.datasets.boxes.image_folder import normalise_path
 from edgetrain.datasets.boxes.label_files import READABLE, TextFiles, is_image, recognise_split_list
 from edgetrain.datasets.splits import FolderSplits, Split, split_name
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.names import plain
 
 #: Words in the names of folders that distinguish annotations from images, and nothing else.
 KINDS: Final = IMAGE_NAMES | {

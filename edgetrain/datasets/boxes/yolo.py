@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from edgetrain.common.text.folders import files_below
 from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
 from edgetrain.datasets.boxes.formats import YOLO, other_format
 from edgetrain.datasets.boxes.label_files import LabelledImages, TextFiles, absolute, recognise_split_list
@@ -13,7 +14,6 @@ from edgetrain.datasets.boxes.yolo_layout import LabelFiles, find_splits
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.folders import files_below
 
 BACKGROUND: Final = "Images without a label file, which count as images without objects"
 NO_IMAGE: Final = "Skipped label files that belong to no imported image"

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.values import whole_of
 from edgetrain.datasets.boxes.formats import YOLO, find_formats, refusal
 from edgetrain.datasets.boxes.image_folder import Places
 from edgetrain.datasets.boxes.label_files import TextFiles
 from edgetrain.datasets.splits import WORDS, Split
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.names import listed, plain
-from edgetrain.text.values import whole_of
 
 YAML: Final = (".yaml", ".yml")
 CONFIGS: Final = (*YAML, ".data")

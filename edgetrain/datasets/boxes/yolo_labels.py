@@ -5,12 +5,12 @@ import reprlib
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.names import listed
 from edgetrain.datasets.boxes.annotations import BoxNumbers, around_points
 from edgetrain.datasets.boxes.formats import YOLO, format_of_file
 from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.datasets.boxes.yolo_config import YoloConfig
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.names import listed
 
 BOX: Final = 4
 POLYGON: Final = 6

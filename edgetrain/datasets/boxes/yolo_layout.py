@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.folders import files_below, files_in
+from edgetrain.common.text.names import plain
 from edgetrain.datasets.boxes.image_folder import Places, normalise_path
 from edgetrain.datasets.boxes.image_splits import NOT_THERE
 from edgetrain.datasets.boxes.label_files import IMAGE_SUFFIXES, NO_SPLIT, TextFiles, is_image, recognise_split_list
 from edgetrain.datasets.boxes.yolo_config import YoloConfig, is_list_of_classes
 from edgetrain.datasets.splits import FolderSplits, Split, recognise_split
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.folders import files_below, files_in
-from edgetrain.text.names import plain
 
 #: The word in a folder's name that is replaced to get the folder of the labels, and its replacements.
 IMAGES: Final = re.compile(r"(?<![a-z])(?:(?:jpeg)?images?|imgs?)(?![a-z])", re.IGNORECASE)

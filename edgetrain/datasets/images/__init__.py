@@ -1,1 +1,1 @@
-"""Read images from folders of classes."""
+"""Read labelled images as clients' data, and generate a task for them."""

@@ -15,7 +15,7 @@ import numpy as np
 import numpy.typing as npt
 from PIL import Image
 
-from edgetrain.detection.images import ImageFile, read_thumbnail
+from edgetrain.inputs.images.decoding import ImageFile, read_thumbnail
 
 #: A hash of the pixels, then the thumbnail's brightness and its two planes of colour: `FINGERPRINT_BYTES` in all.
 Fingerprint = bytes

@@ -9,8 +9,8 @@ from statistics import median_low
 from typing import Final
 
 from edgetrain.datasets.decoded import read_version
-from edgetrain.detection.images import read_own_header, read_pixels, read_thumbnail
 from edgetrain.errors import DataFileInvalid, PictureInvalid
+from edgetrain.inputs.images.decoding import read_own_header, read_pixels, read_thumbnail
 
 USUAL_PIXELS: Final = (0.0, 255.0)
 #: Sound files that are remembered, because a command sorts its folder several times, and a device after each change.

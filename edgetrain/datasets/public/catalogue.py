@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.public.files import CIFAR10, FASHION_MNIST, HEART, MNIST, SHAKESPEARE, PublicFiles
 from edgetrain.errors import DatasetUnavailable, UsageError
-from edgetrain.text.folders import files_below
-from edgetrain.text.paths import from_home
 
 #: Names a folder with one subfolder for each data set. If it is set, nothing is downloaded.
 VARIABLE: Final = "EDGETRAIN_DATASETS"

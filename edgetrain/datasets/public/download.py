@@ -14,14 +14,14 @@ from typing import BinaryIO, Final
 from urllib.error import HTTPError
 from urllib.request import Request
 
+from edgetrain.common.archives import unpack
+from edgetrain.common.locks import locked
+from edgetrain.common.proxies import urlopen
+from edgetrain.common.user_cache import writable_folder
+from edgetrain.common.whole_files import create_folder
 from edgetrain.datasets.public.catalogue import PublicDataset, without_network
 from edgetrain.datasets.public.files import PublicFiles
 from edgetrain.errors import DatasetUnavailable
-from edgetrain.support.archives import unpack
-from edgetrain.support.locks import locked
-from edgetrain.support.proxies import urlopen
-from edgetrain.support.user_cache import writable_folder
-from edgetrain.support.whole_files import create_folder
 
 #: Seconds to wait for a connection, and for each piece.
 TIMEOUT: Final = 10

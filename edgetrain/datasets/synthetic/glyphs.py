@@ -119,7 +119,7 @@ def _hershey(name: str) -> Any:
 
 def _locate_fonts() -> Path:
     # late import: the training image has this module, but no application
-    from edgetrain.deployment.npm import npm_package
+    from edgetrain.common.application.npm import npm_package
 
     return npm_package(FONTSOURCE)
 

@@ -5,8 +5,8 @@ from dataclasses import asdict
 from importlib import metadata
 from typing import Any, ClassVar, Final
 
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.sources import ClientPart, ClientSource
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.plays import lines_of_role

@@ -15,10 +15,10 @@ import numpy as np
 import numpy.typing as npt
 from PIL import Image, ImageEnhance
 
+from edgetrain.common.installation import install_command
 from edgetrain.datasets.boxes.checks import Box
 from edgetrain.datasets.boxes.images import AnnotatedImage, ImageCollection
 from edgetrain.errors import ExtraMissing, UsageError
-from edgetrain.support.installation import install_command
 
 Rgb = npt.NDArray[np.uint8]
 

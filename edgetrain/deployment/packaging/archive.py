@@ -8,7 +8,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
-from edgetrain.support.whole_files import replace_file
+from edgetrain.common.whole_files import replace_file
 
 #: The oldest date that a zip file can hold.
 EPOCH: Final = (1980, 1, 1, 0, 0, 0)

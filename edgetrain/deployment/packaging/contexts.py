@@ -4,14 +4,15 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.sources import PACKAGE, read_files
+from edgetrain.common.whole_files import create_folder, write_files
 from edgetrain.deployment.packaging.archive import digest
 from edgetrain.deployment.packaging.engine import read_engine
-from edgetrain.deployment.sources import read_files
 from edgetrain.deployment.targets import Target, aws_target
-from edgetrain.support.whole_files import create_folder, write_files
+from edgetrain.moved import find_current_name
 
-#: Copies of the application import these two from here.
+#: Earlier copies of the application import these two from here.
 DOCKERFILE: Final = artifacts.DOCKERFILE
 SERVING_CONTEXT: Final = artifacts.SERVING_IMAGE
 OWNERS_REQUIREMENTS: Final = "requirements/owner.txt"
@@ -36,7 +37,13 @@ def serving_context(application: Path) -> Path:
 
 
 def contents(application: Path, patterns: Iterable[str]) -> dict[str, bytes]:
-    """Return name -> content for an application's files that match the patterns."""
+    """Return name -> content for a build context, as the stacks in an earlier copy of the application ask for it.
+
+    They list the parts of `edgetrain` for the training image by paths that have moved, and get the whole package in their place.
+    """
+    patterns = list(patterns)
+    if any(find_current_name(pattern.removesuffix(".py").replace("/", ".")) for pattern in patterns):
+        patterns = [PACKAGE, *(pattern for pattern in patterns if not pattern.startswith(f"{PACKAGE}/"))]
     return read_files(application, patterns)
 
 

@@ -1,13 +1,13 @@
-"""The engine in C (`edgetrain.runtime.native`) for the functions' system and processor."""
+"""The engine in C (`edgetrain.models.runtime.native`) for the functions' system and processor."""
 
 import sys
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment.sources import ENGINES
+from edgetrain.common.application.sources import ENGINES
 from edgetrain.deployment.targets import Target
-from edgetrain.runtime.native.build import BuildFailed, built
-from edgetrain.runtime.native.library import FOLDER, SYSTEMS, file_name
+from edgetrain.models.runtime.native.build import BuildFailed, built
+from edgetrain.models.runtime.native.library import FOLDER, SYSTEMS, file_name
 
 #: In an application's folder. The installation and the wheel use it, too, so each engine is compiled once.
 CACHE: Final = Path("build", "engines")

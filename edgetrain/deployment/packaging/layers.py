@@ -16,12 +16,12 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.sources import read_files
 from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler, with_bytecode
 from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, install
-from edgetrain.deployment.sources import read_files
 from edgetrain.deployment.targets import Target
 
 #: The folder of the layers, in an application's folder.

@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from edgetrain.common.array_types import Array, Float32, Int64
 from edgetrain.contracts import AUXILIARY, TaskSpec
-from edgetrain.support.array_types import Array, Float32, Int64
 
 #: Read-only tensors by name, with the types of `TensorSpec`. Every client of a round gets all of them, so none may hold totals.
 Model = Mapping[str, Array]

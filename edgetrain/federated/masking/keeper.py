@@ -7,6 +7,7 @@ from typing import Protocol
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.p256 import PrivateKey, private_pem
 from edgetrain.contracts import (
     MASKS_VERSION,
     MIN_MASKED,
@@ -24,7 +25,6 @@ from edgetrain.federated.masking.seeds import encode_context, encode_public_key,
 from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.weights import split_into_chunks
-from edgetrain.support.p256 import PrivateKey, private_pem
 
 
 class AnsweredRounds(Protocol):

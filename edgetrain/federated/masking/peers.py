@@ -10,9 +10,9 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF, HKDFExpand
 
+from edgetrain.common.x25519 import shared_secret
 from edgetrain.contracts import PeerSeeds
 from edgetrain.federated.masking.streams import SEED_BYTES, Mask
-from edgetrain.support.x25519 import shared_secret
 
 PURPOSE: Final = "edgetrain/peers/1"
 

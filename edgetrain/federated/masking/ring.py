@@ -8,8 +8,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Int64, UInt64
 from edgetrain.contracts import MaskedBytes
-from edgetrain.support.array_types import Int64, UInt64
 
 #: Bytes that the memory needs beyond the last element, because eight are read at a time.
 SPARE_BYTES: Final = 2

@@ -11,9 +11,9 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives import hpke, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from edgetrain.common.p256 import PrivateKey, PublicKey
 from edgetrain.contracts import MaskedRound, Masks
 from edgetrain.federated.masking.streams import SEED_BYTES
-from edgetrain.support.p256 import PrivateKey, PublicKey
 
 SUITE: Final = hpke.Suite(hpke.KEM.P256, hpke.KDF.HKDF_SHA256, hpke.AEAD.AES_128_GCM)
 PURPOSE: Final = "edgetrain mask"

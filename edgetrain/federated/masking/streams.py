@@ -5,9 +5,9 @@ from typing import Final
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
+from edgetrain.common.array_types import UInt64
 from edgetrain.contracts import MaskedBytes
 from edgetrain.federated.masking.ring import SPARE_BYTES, view_elements
-from edgetrain.support.array_types import UInt64
 
 SEED_BYTES: Final = 32
 AES_BLOCK: Final = 16

@@ -8,6 +8,7 @@ from math import ceil
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import MaskedBytes
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource
@@ -25,7 +26,6 @@ from edgetrain.federated.sums.aggregation import (
     read_ahead,
 )
 from edgetrain.federated.weights import CHUNK, split_into_chunks
-from edgetrain.support.array_types import Float32
 
 
 def open_masked(update: Update, rules: UpdateRules, size: MaskedBytes, *, has_seed: bool) -> "MaskedUpdate":

@@ -2,10 +2,10 @@
 
 import numpy as np
 
+from edgetrain.common.array_types import Int64
 from edgetrain.contracts import Measuring, PeerSeeds, SiteTerms, Tally
 from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
 from edgetrain.federated.sums.tallies import BYTES_PER_NUMBER, pack_tally
-from edgetrain.support.array_types import Int64
 
 
 def encode_tally(numbers: Int64, terms: SiteTerms | Measuring, client: str, peers: PeerSeeds | None = None) -> Tally:

@@ -6,6 +6,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array, Int64
+from edgetrain.common.pieces import Pieces
 from edgetrain.contracts import MaskedBytes, Masks, NumberFormat, PeerMasks, PeerSeeds, TaskSpec
 from edgetrain.contracts.learners import SUMS
 from edgetrain.errors import UpdateOutOfBounds
@@ -18,8 +20,6 @@ from edgetrain.federated.masking.ring import pack_elements
 from edgetrain.federated.masking.streams import Mask
 from edgetrain.federated.sums.aggregation import MAGIC, MAGIC_BITS
 from edgetrain.federated.sums.large_numbers import compute_split_unit, split_off_wholes
-from edgetrain.support.array_types import Array, Int64
-from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, Array]
 ONE_EACH: Final = 1

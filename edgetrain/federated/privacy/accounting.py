@@ -17,6 +17,7 @@ from functools import lru_cache
 from math import ceil
 from typing import Any, Final
 
+from edgetrain.common.installation import install_command
 from edgetrain.contracts import PrivacyLoss, RunInput, RunShare, Uses
 from edgetrain.errors import ExtraMissing
 from edgetrain.federated.privacy.gaussian import (
@@ -25,7 +26,6 @@ from edgetrain.federated.privacy.gaussian import (
     calibrate_gaussian_noise,
     compute_gaussian_epsilon,
 )
-from edgetrain.support.installation import install_command
 
 #: Integer orders. Fractional orders cost more time than they gain, because the PLD is tighter there anyway.
 RDP_ORDERS: Final = (*range(2, 64), 80, 96, 128, 192, 256, 512, 1024)

@@ -21,10 +21,10 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import ADAPTIVE, Cohort, PrivacySettings, RoundPrivacy, RunInput
 from edgetrain.federated.bounds import compute_norm
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.support.array_types import Float32
 
 #: The share of updates that should be below the norm, and the norm's learning rate.
 TARGET_QUANTILE, LEARNING_RATE = 0.5, 0.2

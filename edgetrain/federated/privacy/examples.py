@@ -1,7 +1,7 @@
 """Account for DP-SGD: the epsilon of one example, and the noise multiplier for an epsilon. This module needs only the standard library.
 
 - Neighbouring relation: a client's training set with one example added or removed.
-- Sensitivity: the clip norm, in L2, of a step's sum of gradients (`edgetrain.runtime.private_steps`).
+- Sensitivity: the clip norm, in L2, of a step's sum of gradients (`edgetrain.models.runtime.private_steps`).
 - Sampling: Poisson, in secret, anew for each step.
 - Accountant: a run's steps are fixed beforehand, so its models get the tight epsilon (`fourier_accountant`). An owner's ledger charges
   runs that were chosen after earlier results. It is a Renyi filter, which is known to hold for those (Feldman, Zrnic: "Individual Privacy

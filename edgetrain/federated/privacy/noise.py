@@ -19,7 +19,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.support.array_types import Float64, Int64, UInt64
+from edgetrain.common.array_types import Float64, Int64, UInt64
 
 #: Numbers that are drawn together.
 BLOCK: Final = 1 << 14

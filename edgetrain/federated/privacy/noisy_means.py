@@ -13,8 +13,8 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.support.array_types import Float64
 
 #: Sums are integers in this fraction of a client, as their noise is.
 STEPS: Final = 2**20

@@ -17,12 +17,12 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
 from edgetrain.federated.privacy.clipping import clip
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.large_numbers import locate_wanted_tensors
-from edgetrain.support.array_types import Float32
 
 #: Numbers that get their noise at once.
 NOISE_CHUNK: Final = 1 << 20

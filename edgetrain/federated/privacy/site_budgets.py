@@ -1,6 +1,6 @@
 """Divide a site's budget per example between DP-SGD and noisy metrics. This module does not import NumPy.
 
-A noisy metric is the Gaussian mechanism on the counts of right and wrong answers (`edgetrain.runtime.metrics.noisy_tallies`).
+A noisy metric is the Gaussian mechanism on the counts of right and wrong answers (`edgetrain.models.runtime.metrics.noisy_tallies`).
 
 - Neighbouring relation: a site's test set with one example added or removed; one person, if the policy names a person column.
 - Sensitivity: 1, because an example is in one of the two counts.

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.pieces import Pieces
 from edgetrain.contracts import MaskedBytes, Masks, PeerMasks, RoundTerms, TaskSpec, UpdateFormatName
 from edgetrain.contracts.learners import SUMS, LearnerSpec
 from edgetrain.federated import headers, weights
@@ -25,8 +27,6 @@ from edgetrain.federated.sums.aggregation import (
     sum_updates,
 )
 from edgetrain.federated.sums.integers import add_integers, find_largest_magnitude
-from edgetrain.support.array_types import Array
-from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, Array]
 #: The purpose of the random numbers for stochastic rounding.

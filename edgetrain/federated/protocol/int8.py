@@ -12,12 +12,12 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import TensorSpec
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import Header, check_tensors
 from edgetrain.federated.sums.aggregation import Update, UpdateRules
 from edgetrain.federated.weights import split_into_chunks
-from edgetrain.support.array_types import Float32
 
 #: The tensor with the scales of all int8 tensors, in the model's order.
 SCALES: Final = "int8//scales"

@@ -20,8 +20,8 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.strategies.base import State, Sums
-from edgetrain.support.array_types import Float64
 
 
 @dataclass(frozen=True)

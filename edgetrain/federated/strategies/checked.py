@@ -8,12 +8,12 @@ from typing import Any, Literal, TypeVar
 
 import numpy as np
 
+from edgetrain.common.text.source_lines import line_of
 from edgetrain.errors import EdgetrainError, StrategyInvalid
 from edgetrain.federated.strategies.base import RATE, State, Sums
 from edgetrain.federated.strategies.client import ClientSide, Float32
 from edgetrain.federated.strategies.fedavg import FedAvg
 from edgetrain.federated.strategies.rule import Float64, Int64, Rule
-from edgetrain.text.source_lines import line_of
 
 Result = TypeVar("Result")
 

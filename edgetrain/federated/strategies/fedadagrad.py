@@ -7,8 +7,8 @@ Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 2 (`adapt
 beta_1 = 0, as in the paper's experiments: the usual Adagrad has no momentum.
 """
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.strategies.adaptive import Adaptive
-from edgetrain.support.array_types import Float64
 
 
 class FedAdagrad(Adaptive):

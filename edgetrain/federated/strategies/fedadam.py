@@ -7,8 +7,8 @@ Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 2 (`adapt
 
 from dataclasses import dataclass
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.strategies.adaptive import Adaptive
-from edgetrain.support.array_types import Float64
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.strategies.adaptive import Adaptive
-from edgetrain.support.array_types import Float64
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,8 @@ from typing import Final, Literal, Protocol, TypeVar
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32, Float64, Int64
+from edgetrain.common.at_once import map_at_once
 from edgetrain.contracts import NumberFormat, TensorSpec
 from edgetrain.errors import ObjectNotFound, UpdateMissing, UpdateOutOfBounds, UpdateRefused
 from edgetrain.federated.bounds import (
@@ -33,8 +35,6 @@ from edgetrain.federated.sums.large_numbers import (
     split_off_wholes,
 )
 from edgetrain.federated.weights import CHUNK, ParameterReader, split_into_chunks
-from edgetrain.support.array_types import Float32, Float64, Int64
-from edgetrain.support.at_once import map_at_once
 
 #: 1.5 * 2^52. Added to a float64 of magnitude below 2^51 it rounds half to even and leaves the integer in the low bits.
 MAGIC: Final = np.float64(1.5 * 2.0**52)

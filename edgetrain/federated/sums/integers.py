@@ -5,12 +5,12 @@ from functools import partial
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts.learners import SUMS
 from edgetrain.errors import UpdateOutOfBounds
 from edgetrain.federated.headers import TensorLayout, check_tensors, read_header
 from edgetrain.federated.sums.aggregation import Sink, TileSum, Update, UpdateRules, open_updates
 from edgetrain.federated.weights import DTYPES
-from edgetrain.support.array_types import Array
 
 
 def find_largest_magnitude(sums: Array) -> int:

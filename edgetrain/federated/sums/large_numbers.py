@@ -12,8 +12,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float32, Int64
 from edgetrain.contracts import NumberFormat, TensorSpec
-from edgetrain.support.array_types import Float32, Int64
 
 #: Largest whole of a client, times its examples: a sum over the largest cohort stays inside int64.
 LARGEST_WHOLE: Final = 2.0**49

@@ -9,12 +9,12 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Int64
 from edgetrain.contracts import Masks, Measuring, PeerMasks, SeedsQuestion, SiteTerms, SumQuestion, Tally
 from edgetrain.contracts.privacy.masks import too_few_masked
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.masking.checks import find_context_mismatch
-from edgetrain.support.array_types import Int64
 
 Uint64 = npt.NDArray[np.uint64]
 BYTES_PER_NUMBER: Final = 8

@@ -8,16 +8,16 @@ from typing import Any
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
+from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.arrays.spec import Arrays
-from edgetrain.prediction.encoders import InputEncoder
-from edgetrain.prediction.refusals import describe_expected_instance
-from edgetrain.runtime.examples import expected_number, first_outside
-from edgetrain.support.array_types import Array
-from edgetrain.tables.positions import are_positions, name_by_position
-from edgetrain.tables.table import Table
-from edgetrain.text.names import listed
+from edgetrain.inputs.encoders import InputEncoder
+from edgetrain.inputs.refusals import describe_expected_instance
+from edgetrain.inputs.tables.positions import are_positions, name_by_position
+from edgetrain.inputs.tables.table import Table
 
 Encoder = InputEncoder
 

@@ -3,9 +3,9 @@
 from typing import ClassVar, Final
 
 from edgetrain import limits
+from edgetrain.common.text.option_groups import TEST_OPTIONS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import FileFormat, InputKind, InputSettings
-from edgetrain.text.option_groups import TEST_OPTIONS
 
 
 class Arrays(InputSettings):

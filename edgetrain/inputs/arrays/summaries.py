@@ -3,11 +3,11 @@
 import math
 from typing import Final
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.images import summaries as images
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.summaries import take_log
-from edgetrain.support.array_types import Array
 
 #: Up to this size, each number of an example is monitored.
 MAX_SINGLE_NUMBERS: Final = 64

@@ -5,9 +5,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32
 from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE
 from edgetrain.inputs.examples import ExampleBatch
-from edgetrain.support.array_types import Float32
 
 #: A clip's loudest window starts at a multiple of so many samples.
 STEP: Final = 160

@@ -6,13 +6,13 @@ from pathlib import Path
 import soundfile
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs.audio.encode import SoundStream
 from edgetrain.inputs.audio.spec import RATE, Sound
 from edgetrain.inputs.audio.wav_stream import WavStream
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.following import Follower
-from edgetrain.support.array_types import Array
 
 
 class SoundFollower(Follower):

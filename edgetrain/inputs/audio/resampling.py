@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from edgetrain.support.array_types import Float32, Float64
+from edgetrain.common.array_types import Float32, Float64
 
 #: The filter halves amplitudes at this share of the lower Nyquist frequency, and takes 80 dB from all above that frequency.
 CUTOFF: Final = 0.92

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from math import log
 from typing import Any, Final
 
-from edgetrain.text.names import plain
+from edgetrain.common.text.names import plain
 
 #: Loudness is measured in frames of 50 ms.
 FRAME: Final = 800

@@ -8,7 +8,7 @@ from edgetrain import limits
 from edgetrain.inputs.base import CLASS_FOLDER_OPTIONS, FileFormat, InputKind, InputSettings
 
 if TYPE_CHECKING:
-    from edgetrain.support.array_types import Array
+    from edgetrain.common.array_types import Array
 
 #: Samples a second, in every example.
 RATE: Final = 16_000

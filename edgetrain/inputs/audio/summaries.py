@@ -4,8 +4,8 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.audio.spec import Sound
-from edgetrain.support.array_types import Array
 
 #: Anything quieter counts as this loud, 60 dB below full scale: pauses are usual in a stream, but rare in training data.
 MIN_LOUDNESS: Final = 1e-3

@@ -9,8 +9,8 @@ import numpy as np
 import soundfile
 
 from edgetrain import limits
+from edgetrain.common.array_types import Float32
 from edgetrain.errors import InputInvalid
-from edgetrain.support.array_types import Float32
 
 WAV_START: Final = re.compile(rb"(RIFF|RF64)....WAVE", re.DOTALL)
 #: The last bytes of a piece, if the next one may complete them to `WAV_START`.

@@ -6,8 +6,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float64
 from edgetrain.errors import PictureInvalid
-from edgetrain.support.array_types import Float64
 
 #: A pixel is ink if it differs from the paper by this share of the largest difference, which has to be this many of 255 levels.
 INK_SHARE, MIN_CONTRAST = 0.4, 32

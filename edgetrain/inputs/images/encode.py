@@ -4,12 +4,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import Words
 from edgetrain.contracts.predictions import ModelInterface
-from edgetrain.inputs.examples import InputOrigin
-from edgetrain.inputs.images.examples import ImageLike, TrustedImage, image_to_example, is_image_file
-from edgetrain.inputs.images.spec import IMAGES
-from edgetrain.prediction import bounds
-from edgetrain.prediction.encoders import (
+from edgetrain.inputs import bounds
+from edgetrain.inputs.encoders import (
     ARRAY_ENDINGS,
     CSV,
     EncodedInputs,
@@ -18,9 +17,10 @@ from edgetrain.prediction.encoders import (
     decode_base64_file,
     select_endings,
 )
-from edgetrain.prediction.refusals import as_input_invalid, make_wrong_input_error
-from edgetrain.support.array_types import Array
-from edgetrain.text.option_words import Words
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.images.examples import ImageLike, TrustedImage, image_to_example, is_image_file
+from edgetrain.inputs.images.spec import IMAGES
+from edgetrain.inputs.refusals import as_input_invalid, make_wrong_input_error
 
 
 class Encoder(InputEncoder):

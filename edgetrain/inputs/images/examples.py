@@ -5,12 +5,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.images.characters import draw_character
-from edgetrain.support.array_types import Array
 
 if TYPE_CHECKING:
-    from edgetrain.detection.images import OwnImage
+    from edgetrain.inputs.images.decoding import OwnImage
 
 
 def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage | Array") -> Array:
@@ -20,8 +20,8 @@ def image_to_example(interface: ModelInterface, image: "bytes | Path | OwnImage 
         PictureInvalid: it is not an image, is damaged, or is too large.
     """
     # These import Pillow, which functions that only measure lack.
-    from edgetrain.detection.examples import example_of, fit_image
-    from edgetrain.detection.images import read_rgb
+    from edgetrain.inputs.images.decoding import read_rgb
+    from edgetrain.inputs.images.resizing import example_of, fit_image
 
     if interface.fit is not None:
         return fit_image(image if isinstance(image, np.ndarray) else read_rgb(image), interface.shape, interface.fit)
@@ -42,7 +42,7 @@ class TrustedImage:
 
     def example(self, interface: ModelInterface) -> Array:
         """Return the image as the model's input, and decode it only once for the same `interface`."""
-        from edgetrain.detection.images import OwnImage
+        from edgetrain.inputs.images.decoding import OwnImage
 
         if self._decoded is None or self._decoded[0] is not interface:
             self._decoded = interface, image_to_example(interface, OwnImage(self.body))
@@ -55,6 +55,6 @@ ImageLike = bytes | Path | TrustedImage | Array
 
 def is_image_file(path: Path) -> bool:
     """Return whether a file's name is that of an image."""
-    from edgetrain.detection.images import own_formats
+    from edgetrain.inputs.images.decoding import own_formats
 
     return path.suffix.lower() in own_formats()

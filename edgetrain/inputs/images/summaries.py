@@ -4,9 +4,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.summaries import TINY, take_log
-from edgetrain.support.array_types import Array
 
 #: At most this many rows and columns of pixels are read, evenly spread.
 MAX_SIDE: Final = 64

@@ -8,10 +8,10 @@ from typing import Final, Self
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.logs.ordering import Rows, Timeline
 from edgetrain.inputs.logs.resampling import LOBES, resample
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.support.array_types import Array
 
 #: Positions are rounded to this part of a sample, so that the notation of times does not change a window.
 RESOLUTION: Final = 256

@@ -15,9 +15,9 @@ from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
-from edgetrain.tables.pieces import read_pieces
-from edgetrain.tables.reading import Reading, read_table
-from edgetrain.tables.table import Table
+from edgetrain.inputs.tables.pieces import read_pieces
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.table import Table
 
 #: A longer file is read in pieces. Whatever fits into a request is read as the API reads it.
 WHOLE_FILE_BYTES: Final = limits.PREDICTION_BYTES

@@ -10,6 +10,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.durations import SECONDS
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
@@ -19,13 +22,11 @@ from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import WITHOUT_TIME, RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import find_named_unit, parse_rate
-from edgetrain.support.array_types import Array
-from edgetrain.tables import Columns, Number, sheets
-from edgetrain.tables.examples import Form
-from edgetrain.tables.reading import Reading, read_table
-from edgetrain.tables.table import Table
-from edgetrain.text.decoding import encoding_of
-from edgetrain.text.durations import SECONDS
+from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.table import Table
 
 #: The irregularities that cost windows.
 LOSSES: Final = (GAPS, RESTARTS, INCOMPLETE, WITHOUT_TIME, EMPTY)

@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array
 from edgetrain.errors import DataFileInvalid
-from edgetrain.support.array_types import Array
 
 #: A row may be this many samples late. After an older one, the clock counts as restarted.
 MAX_DELAY: Final = 10.5

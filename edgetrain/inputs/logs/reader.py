@@ -7,14 +7,14 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.cutter import Cut, WindowCutter
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import measure_steps
-from edgetrain.support.array_types import Array
-from edgetrain.tables.reading import Reading
-from edgetrain.tables.table import Table
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.table import Table
 
 #: About as many numbers of windows are cut at once from a whole table.
 BATCH_NUMBERS: Final = 2**19

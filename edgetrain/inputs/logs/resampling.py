@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from edgetrain.support.array_types import Array
+from edgetrain.common.array_types import Array
 
 #: The samples on each side that the low-pass filter reads.
 LOBES: Final = 5

@@ -6,17 +6,17 @@ from typing import Final
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import SECONDS, TimeUnit
+from edgetrain.common.text.numbers import Mark
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
-from edgetrain.support.array_types import Array
-from edgetrain.tables.marks import MarkRule
-from edgetrain.tables.table import Table
-from edgetrain.tables.values import for_gaps, read_numbers
-from edgetrain.text.durations import SECONDS, TimeUnit
-from edgetrain.text.numbers import Mark
-from edgetrain.text.option_words import option
+from edgetrain.inputs.tables.marks import MarkRule
+from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.values import for_gaps, read_numbers
 
 #: A whole log is sorted if more than this share of its clock's changes go back. Fewer are restarts, or late rows.
 UNSORTED: Final = 0.1

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 from pydantic import Field, model_validator
 
 from edgetrain import limits
+from edgetrain.common.text.durations import TimeUnit
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_groups import READING
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import InputKind, InputSettings
 from edgetrain.inputs.tables.spec import CSV, ENDINGS
-from edgetrain.text.durations import TimeUnit
-from edgetrain.text.names import listed, plain
-from edgetrain.text.option_groups import READING
 
 if TYPE_CHECKING:
-    from edgetrain.support.array_types import Array
+    from edgetrain.common.array_types import Array
 
 ONLY_FOR_ROWS: Final = ("public_test", "text_column", "categories", "statistics_epsilon")
 

@@ -2,9 +2,9 @@
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.summaries import take_log
-from edgetrain.support.array_types import Array
 
 
 def summarize(settings: Windows, x: Array) -> dict[str, Array]:

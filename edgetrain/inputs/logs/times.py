@@ -9,15 +9,15 @@ from typing import Final, Literal, Self
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import SECONDS, TimeUnit
+from edgetrain.common.text.names import plain
 from edgetrain.errors import DataFileInvalid
-from edgetrain.support.array_types import Array
-from edgetrain.tables.cells import is_gap, is_number, read_cell_text
-from edgetrain.tables.clocks import NAME
-from edgetrain.tables.dates import START, choose_zone, has_only_time, parse_moment, parse_zone
-from edgetrain.tables.table import Table
-from edgetrain.tables.values import DateRule, read_seconds
-from edgetrain.text.durations import SECONDS, TimeUnit
-from edgetrain.text.names import plain
+from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
+from edgetrain.inputs.tables.clocks import NAME
+from edgetrain.inputs.tables.dates import START, choose_zone, has_only_time, parse_moment, parse_zone
+from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.values import DateRule, read_seconds
 
 #: Minutes and seconds, which is all that a spreadsheet shows of a time with fractions.
 MINUTES: Final = re.compile(r"(\d\d?):(\d\d)[.,](\d+)")

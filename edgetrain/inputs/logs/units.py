@@ -4,10 +4,10 @@ import re
 from typing import Final
 
 from edgetrain import limits
+from edgetrain.common.text.durations import SPELLINGS, TimeUnit, find_seconds, split_quantity
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
-from edgetrain.text.durations import SPELLINGS, TimeUnit, find_seconds, split_quantity
-from edgetrain.text.names import plain
-from edgetrain.text.option_words import option
 
 HERTZ: Final = {"": 1, "hz": 1, "khz": 1000}
 

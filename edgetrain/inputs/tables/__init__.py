@@ -1,1 +1,1 @@
-"""Rows of tables, each of which is one example."""
+"""Read tables, and encode their columns as a model's inputs. Each row is one example."""

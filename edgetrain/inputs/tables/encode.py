@@ -7,12 +7,14 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import Words, worded
+from edgetrain.common.text.printable import shortened
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
-from edgetrain.inputs.examples import InputOrigin
-from edgetrain.inputs.tables.spec import ENDINGS
-from edgetrain.prediction import bounds
-from edgetrain.prediction.encoders import (
+from edgetrain.inputs import bounds
+from edgetrain.inputs.encoders import (
     ARRAY_ENDINGS,
     CSV,
     JSON_ENDINGS,
@@ -21,14 +23,12 @@ from edgetrain.prediction.encoders import (
     Inputs,
     select_endings,
 )
-from edgetrain.prediction.refusals import as_input_invalid, describe_expected_instance, name_request_option
-from edgetrain.tables.examples import Form, note_unused
-from edgetrain.tables.reading import Reading, read_table
-from edgetrain.tables.table import Table
-from edgetrain.text.names import listed, plain
-from edgetrain.text.option_words import Words, worded
-from edgetrain.text.printable import shortened
-from edgetrain.text.remarks import Remarks
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instance, name_request_option
+from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.table import Table
 
 #: A text file beside other tables is a description of them.
 TEXT: Final = ".txt"

@@ -3,10 +3,10 @@
 from typing import ClassVar, Final
 
 from edgetrain import limits
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import NOTATION, READING, TEST_OPTIONS
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import FileFormat, InputKind, InputSettings
-from edgetrain.text.names import listed
-from edgetrain.text.option_groups import NOTATION, READING, TEST_OPTIONS
 
 ENDINGS: Final = (".csv", ".tsv", ".txt", ".data", ".xlsx", ".xls", ".xlsm", ".ods", ".parquet")
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from edgetrain.deployment.places import application_dir
+from edgetrain.common.application.places import application_dir
 from edgetrain.errors import CloudNotRunning
 from edgetrain.sdk.cloud.clouds import no_cloud
 from edgetrain.sdk.cloud.connection import Connection

@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.deployment.places import application_dir, project_dir
+from edgetrain.common.application.places import application_dir, project_dir
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import CloudNotRunning, UsageError
-from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection

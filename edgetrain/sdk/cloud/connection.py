@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+from edgetrain.common.proxies import proxy_for
 from edgetrain.errors import UsageError
-from edgetrain.stores.aws_clients import ClientOptions, create_client
-from edgetrain.support.proxies import proxy_for
+from edgetrain.storage.aws_clients import ClientOptions, create_client
 from localcloud.proxies import reached_directly
 
 #: Access key for the embedded cloud, which accepts any key.

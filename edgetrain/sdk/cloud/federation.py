@@ -7,16 +7,16 @@ from edgetrain.contracts import DeviceRow
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import Outputs, read_outputs, require
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.executions import Executions, StepFunctionsExecutions
-from edgetrain.stores.fleet.devices import DeviceStore, DynamoDevices
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.fleet.tickets import DynamoTickets, TicketStore
-from edgetrain.stores.mask_keeper import DeployedKeeper
-from edgetrain.stores.quotas import concurrency_quota
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.stores.state_table import DynamoStateTable, StateTable
+from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets, TicketStore
+from edgetrain.server.state.mask_keeper import DeployedKeeper
+from edgetrain.server.state.quotas import concurrency_quota
+from edgetrain.server.state.state_table import DynamoStateTable, StateTable
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.executions import Executions, StepFunctionsExecutions
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 @dataclass(frozen=True)

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 from botocore.exceptions import ClientError
 
+from edgetrain.common.telemetry import TICKS
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, make_deploy_command, stack_names
 from edgetrain.sdk.documents import LogLine
-from edgetrain.stores.failures import code_of, translated
-from edgetrain.support.telemetry import TICKS
+from edgetrain.storage.failures import code_of, translated
 
 if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 #: A stack also lists resources that it has not created yet, or has deleted in a rollback.
 EXISTING = ("CREATE_COMPLETE", "UPDATE_", "IMPORT_", "DELETE_FAILED")
-#: Description of our functions (edgetrain/cdk/least_privilege_function.py), which ends with the name of their state or route.
+#: Description of our functions (edgetrain/deployment/constructs/least_privilege_function.py), which ends with the name of their state or
+#: route.
 DESCRIPTION = re.compile(r"^Edgetrain: [a-z ]+ (?P<state>[A-Z]\w*)$")
 #: Lambda's own lines about a call. Those of a crash or a time-out have a status.
 ROUTINE = re.compile(r"(START|END|REPORT) RequestId: (?!.*Status:)", re.DOTALL)

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from edgetrain.common.architectures import Architecture
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.deployment.naming import OUTPUT_PREFIX, SHARED_ENDPOINT, prefix_of
 from edgetrain.errors import CloudNotRunning, NotDeployed
-from edgetrain.stores.failures import code_of
-from edgetrain.support.architectures import Architecture
-from edgetrain.support.function_memory import FunctionMemory
+from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudformation import CloudFormationClient

@@ -15,7 +15,7 @@ from edgetrain.errors import TransientError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import MASK_KEEPER, STACKS
 from edgetrain.sdk.cloud.retained import BUCKET, REMOVERS, empty_bucket
-from edgetrain.stores.failures import code_of
+from edgetrain.storage.failures import code_of
 
 Say = Callable[[str], None]
 #: The application's stacks without their prefix, in the order of deployment.

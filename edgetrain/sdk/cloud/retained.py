@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.stores.central.promotions import promoted_configs
-from edgetrain.stores.s3 import delete_objects
+from edgetrain.server.state.central.promotions import promoted_configs
+from edgetrain.storage.s3 import delete_objects
 
 #: Shortest waiting period that KMS allows before it deletes a key.
 KEY_DAYS: Final = 7

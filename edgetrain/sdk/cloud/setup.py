@@ -3,12 +3,12 @@
 from edgetrain.contracts import RunInput
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK, sample_input
 from edgetrain.contracts.scopes import OPERATORS
+from edgetrain.datasets.builtin_data import own_data
 from edgetrain.errors import UserExists
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import list_later_commands, read_stacks
 from edgetrain.sdk.cloud.web_site import Say, publish_site
-from edgetrain.sdk.data.builtin_data import own_data
 from edgetrain.sdk.data.importing import build_first_program, import_task, model_in_use
 from edgetrain.sdk.documents import SetupDocument
 from edgetrain.sdk.fleet.upgrading import sign_earlier_rollouts
@@ -17,8 +17,8 @@ from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import current_program
 from edgetrain.sdk.users import accounts as users
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
-from edgetrain.stores.current_task import find_index
-from edgetrain.stores.fleet.sites import region_of
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.state.fleet.sites import region_of
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.registry import get_task
 

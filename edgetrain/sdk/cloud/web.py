@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.text.paths import from_home
+from edgetrain.common.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import PublishedDocument

@@ -11,12 +11,12 @@ from mimetypes import guess_type
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from edgetrain.deployment.places import application_dir
+from edgetrain.common.application.places import application_dir
 from edgetrain.deployment.web_bundle import web_bundle
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import not_deployed, parse_endpoints, read_outputs
 from edgetrain.sdk.documents import PublishedDocument
-from edgetrain.stores.s3 import delete_objects
+from edgetrain.storage.s3 import delete_objects
 from edgetrain.tasks.builtin.objects import TASK as FIRST_TASK
 
 if TYPE_CHECKING:

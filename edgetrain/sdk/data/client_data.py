@@ -12,16 +12,16 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import __version__, keys, limits
-from edgetrain.checks.data_and_program import IMPORT_OPTIONS
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
 from edgetrain.datasets.boxes.images import GENERATED
-from edgetrain.datasets.known_sides import NOTHING_KNOWN
-from edgetrain.datasets.overlap import count_shared_rows, describe_shared
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
+from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared
+from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
-from edgetrain.detection.model_choice import MODEL_REASON
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.declarations import describe_encoding
-from edgetrain.inputs.images.class_folders import ImageClassFolders
+from edgetrain.models.detection.model_choice import MODEL_REASON
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import (
@@ -43,10 +43,10 @@ from edgetrain.sdk.data.task_data import (
     store_examples,
     store_index,
 )
-from edgetrain.stores.base import ObjectStore, find_record, sha256_of
+from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS
+from edgetrain.storage.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.example_identity import Keys, hash_rows
-from edgetrain.text.option_words import option
 
 #: Parallel uploads; the same number of parts may wait in the queue.
 UPLOADS: Final = 8

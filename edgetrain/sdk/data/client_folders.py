@@ -10,23 +10,23 @@ from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from edgetrain import __version__, keys
+from edgetrain.common.text.folders import HIDDEN, METADATA
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import ClientData, DataIndex, SiteData
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.splits import SPLIT_NAMES, Split
-from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.runtime.own_data import Inputs, OwnData, Reader
-from edgetrain.runtime.programs import SelfTrainingProgram
-from edgetrain.runtime.trainers.program import TrainerProgram
+from edgetrain.models.runtime.own_data import Inputs, OwnData, Reader
+from edgetrain.models.runtime.programs import SelfTrainingProgram
+from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.task_data import compute_sha256, store_index, store_part, store_test
-from edgetrain.stores.base import ObjectStore
+from edgetrain.storage.base import ObjectStore
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
-from edgetrain.text.folders import HIDDEN, METADATA
-from edgetrain.text.paths import from_home
-from edgetrain.text.remarks import Remarks
 
 RIGHT_FOLDERS: Final = 'a folder with one subfolder for each client (--data DIR), or data={"north": folder, ...}'
 #: The name with which `read` is called for a common test set.

@@ -7,8 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.checks.client_settings import settings_of_run
-from edgetrain.checks.inputs import parse_input
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import CUSTOM_STRATEGY, ClientData, DataIndex, Encoding
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
@@ -18,9 +17,10 @@ from edgetrain.sdk.data.encoding import Counts, count_labels, select_client_coun
 from edgetrain.sdk.data.side_history import describe_trained, update_history
 from edgetrain.sdk.data.stored_sides import count_examples, find_trained
 from edgetrain.sdk.data.task_data import Y, compute_sha256, make_current, store_index, store_part
-from edgetrain.stores.current_task import read_index, read_program
-from edgetrain.stores.strategy_code import read_strategy_code
-from edgetrain.support.array_types import Array
+from edgetrain.server.state.current_task import read_index, read_program
+from edgetrain.server.state.strategy_code import read_strategy_code
+from edgetrain.server.validation.client_settings import settings_of_run
+from edgetrain.server.validation.inputs import parse_input
 from edgetrain.tasks.example_identity import Keys, RowIdentifier
 
 #: Of a client's examples, for measuring its own model in a simulation.

@@ -7,10 +7,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
-from edgetrain.checks.data_and_program import columns_sha256
 from edgetrain.contracts import Encoding
 from edgetrain.datasets.sources import ENCODING
 from edgetrain.inputs.declarations import describe_encoding
+from edgetrain.server.validation.data_and_program import columns_sha256
 from edgetrain.tasks.base import Task
 
 Counts = npt.NDArray[np.int64]

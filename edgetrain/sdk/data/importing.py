@@ -4,22 +4,22 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 
 from edgetrain import keys
-from edgetrain.checks.workload import count_measurable
+from edgetrain.common.reporter import Counter
 from edgetrain.contracts import ProgramPointer, TaskSpec
 from edgetrain.datasets.boxes.images import MODEL
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.detection.model_choice import DINOV2, LARGE, MODEL_REASON, PRETRAINED
 from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
+from edgetrain.models.detection.model_choice import DINOV2, LARGE, MODEL_REASON, PRETRAINED
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import TEST_EXAMPLES, store_clients
 from edgetrain.sdk.data.client_folders import ClientFolders, store_folders
 from edgetrain.sdk.data.task_data import make_current, store_split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
-from edgetrain.sdk.reporter import Counter
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_first_program, use_program, with_names
-from edgetrain.stores.base import find_record, read_record
-from edgetrain.stores.current_task import file_of, find_index, read_index, read_program
+from edgetrain.server.state.current_task import file_of, find_index, read_index, read_program
+from edgetrain.server.validation.workload import count_measurable
+from edgetrain.storage.base import find_record, read_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram

@@ -5,7 +5,7 @@ from numbers import Integral, Real
 from typing import Any, Final, Literal
 
 from edgetrain.datasets.owners import format_client_id
-from edgetrain.datasets.tabular.frames import convert_to_array
+from edgetrain.datasets.tables.frames import convert_to_array
 from edgetrain.errors import UsageError
 from edgetrain.tasks.partition import ALPHA, dirichlet, groups_of, iid, shards
 

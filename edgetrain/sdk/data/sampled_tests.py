@@ -7,8 +7,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Array
 from edgetrain.datasets.sources import Rows
-from edgetrain.support.array_types import Array
 
 #: Number of examples to read at a time.
 AT_ONCE: Final = 256

@@ -15,8 +15,8 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
-from edgetrain.datasets.known_sides import NOTHING_KNOWN, KnownSides
-from edgetrain.datasets.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
+from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.stored_sides import (
@@ -26,9 +26,9 @@ from edgetrain.sdk.data.stored_sides import (
     find_dataset,
     find_sides,
 )
-from edgetrain.stores.base import ObjectStore, find_record, read_record
-from edgetrain.stores.central.trainings import training_ids
-from edgetrain.stores.current_task import write_index
+from edgetrain.server.state.central.trainings import training_ids
+from edgetrain.server.state.current_task import write_index
+from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 #: The entry of a data set's source with the id that it would have in a task without a history.
 FIRST_ID: Final = "first_id"

@@ -7,12 +7,12 @@ from typing import Any, Final
 from edgetrain import keys
 from edgetrain.contracts import FileEntry, PictureData
 from edgetrain.datasets.sources import ClientPart, SourceImage
-from edgetrain.detection.images import JPEG, PNG, media_type
 from edgetrain.errors import DataFileInvalid, DataNotFound
+from edgetrain.inputs.images.decoding import JPEG, PNG, media_type
 from edgetrain.sdk.data.task_data import PRUNED_MEANWHILE
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.central.coco_files import write_manifest, write_pieces
-from edgetrain.stores.packed_lists import PackedList, coco_pieces
+from edgetrain.server.state.central.coco_files import write_manifest, write_pieces
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.packed_lists import PackedList, coco_pieces
 
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
 TRAIN, VALIDATION, TEST = PARTS = "train", "validation", "test"

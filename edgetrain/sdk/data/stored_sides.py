@@ -11,20 +11,20 @@ import safetensors.numpy
 from safetensors import SafetensorError
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, DataIndex, FileEntry
 from edgetrain.datasets.boxes.images import GENERATED
-from edgetrain.datasets.image_sides import identify_file
+from edgetrain.datasets.holdout.image_sides import identify_file
+from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, VALIDATION, KnownSides, bind_keys, make_entries
+from edgetrain.datasets.holdout.overlap import list_telling_keys
+from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.images.copies import fingerprint_pixels
-from edgetrain.datasets.known_sides import TEST, TRAINING, VALIDATION, KnownSides, bind_keys, make_entries
-from edgetrain.datasets.overlap import list_telling_keys
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.inputs.images.class_folders import ImageClassFolders
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.sdk.data.dataset_ids import compute_successor_id
-from edgetrain.stores.base import ObjectStore, find_record, read_verified
-from edgetrain.support.array_types import Array
+from edgetrain.storage.base import ObjectStore, find_record, read_verified
 from edgetrain.tasks.example_identity import Keys, RowIdentifier, hash_rows
 
 DOWNLOADS: Final = 8

@@ -12,8 +12,8 @@ import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
-from edgetrain.datasets.known_sides import TEST, UNKNOWN, KnownSides
-from edgetrain.datasets.overlap import count_shared_rows, describe_shared
+from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN, KnownSides
+from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.sources import Rows
 from edgetrain.errors import DataInvalid, DataNotFound, UsageError
@@ -22,8 +22,8 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.encoding import count_labels, derive_encoding, select_client_counts, serialise_data_settings
 from edgetrain.sdk.data.side_history import update_history
-from edgetrain.stores.base import ObjectStore, StoredObject, find_record, put_pieces
-from edgetrain.stores.current_task import write_index
+from edgetrain.server.state.current_task import write_index
+from edgetrain.storage.base import ObjectStore, StoredObject, find_record, put_pieces
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.without_keras import own_examples

@@ -9,10 +9,10 @@ from urllib.parse import quote, urlencode
 from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from edgetrain import limits
-from edgetrain.detection.images import DecodedImage
+from edgetrain.common.proxies import pools
 from edgetrain.errors import ApiRefused, ApiUnavailable
+from edgetrain.inputs.images.decoding import DecodedImage
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-from edgetrain.support.proxies import pools
 
 CONNECT_SECONDS: Final = 5
 #: Slightly more than the time-out of API Gateway.

@@ -1,4 +1,4 @@
-"""Annotated and detected boxes of an image, in the form that `edgetrain.detection.drawing` takes."""
+"""Annotated and detected boxes of an image, in the form that `edgetrain.models.detection.drawing` takes."""
 
 from typing import TYPE_CHECKING
 
@@ -9,10 +9,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from edgetrain.datasets.boxes.images import AnnotatedImage
-    from edgetrain.detection.detections import Detection
-    from edgetrain.detection.images import Rgb
-    from edgetrain.prediction.onnx_detector import OnnxDetector
-    from edgetrain.runtime.detector import Detector
+    from edgetrain.inputs.images.decoding import Rgb
+    from edgetrain.models.detection.detections import Detection
+    from edgetrain.models.inference.onnx_detector import OnnxDetector
+    from edgetrain.models.runtime.detector import Detector
 
 
 def annotated(picture: "AnnotatedImage", labels: "Sequence[str]") -> tuple[ObjectDocument, ...]:

@@ -1,8 +1,8 @@
 """Call a task's endpoint directly, with the caller's own AWS permissions."""
 
 from edgetrain import limits
-from edgetrain.detection.images import JPEG, shrink
 from edgetrain.errors import UsageError
+from edgetrain.inputs.images.decoding import JPEG, shrink
 from edgetrain.sdk.models.at_endpoint import read_served_description
 from edgetrain.sdk.models.documents import DetectedDocument
 from edgetrain.sdk.models.pretrained import VERSION as FIRST_VERSION

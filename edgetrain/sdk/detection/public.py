@@ -11,13 +11,13 @@ import numpy as np
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.detection import drawing
-from edgetrain.detection.images import read_image
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.detection import drawing
 from edgetrain.sdk.detection.boxes import label_detections
 from edgetrain.sdk.feedback.documents import ObjectDocument
 from edgetrain.sdk.models.documents import DetectedDocument
-from edgetrain.text.paths import from_home
 
 
 class LocalDetector:
@@ -25,7 +25,7 @@ class LocalDetector:
 
     def __init__(self, folder: str | Path) -> None:
         """Load the folder that `Deployment.models.download` wrote."""
-        from edgetrain.prediction.predictor import Predictor
+        from edgetrain.models.inference.predictor import Predictor
 
         is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
         if not is_described or (predictor := Predictor(from_home(folder))).detector is None:

@@ -10,8 +10,8 @@ from urllib.parse import urlencode
 
 from pydantic import TypeAdapter, ValidationError
 
-from edgetrain.api.routes import ROUTES
 from edgetrain.sdk.detection.api_client import Reply, Send, read_problem
+from edgetrain.server.api.routes import ROUTES
 
 #: The API's codes while an endpoint starts.
 STARTING: Final = frozenset({"endpoint_busy", "too_slow"})

@@ -12,15 +12,15 @@ from typing import Any, Final
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.api.refusals import NOT_FOUND, status_of
-from edgetrain.api.routes import ROUTES
-from edgetrain.api.routes.base import CHANGES_NOTHING, ApiRoute
+from edgetrain.common.p256 import PrivateKey, public_pem
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
-from edgetrain.fleet.codes import secret_of
-from edgetrain.fleet.tokens import new_token
-from edgetrain.prediction.sample_requests import make_sample
+from edgetrain.federated.fleet.codes import secret_of
+from edgetrain.federated.fleet.tokens import new_token
+from edgetrain.models.inference.sample_requests import make_sample
 from edgetrain.sdk.doctor.calls import Answer, Caller, CallFailed
-from edgetrain.support.p256 import PrivateKey, public_pem
+from edgetrain.server.api.refusals import NOT_FOUND, status_of
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.routes.base import CHANGES_NOTHING, ApiRoute
 
 #: Routes that change nothing, but need more than a path. A browser's poll has the same function as the device's.
 CHECKED_SEPARATELY: Final = ("MakePredictions", "DetectObjects", "GetNextTask")

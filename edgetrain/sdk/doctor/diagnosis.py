@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from edgetrain.api.routes import ROUTES
 from edgetrain.errors import EdgetrainError, NotDeployed
 from edgetrain.sdk.cloud.clouds import poll_interval
 from edgetrain.sdk.cloud.connection import Connection
@@ -17,6 +16,7 @@ from edgetrain.sdk.cloud.logs import LogReader, log_groups
 from edgetrain.sdk.cloud.outputs import MAIN_STACK, make_deploy_command
 from edgetrain.sdk.doctor.calls import Answer, CallFailed
 from edgetrain.sdk.doctor.findings import Finding, fail
+from edgetrain.server.api.routes import ROUTES
 
 #: The errors that become findings.
 FAILURES: Final = (CallFailed, EdgetrainError, ClientError, BotoCoreError)

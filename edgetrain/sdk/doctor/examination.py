@@ -11,8 +11,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Final
 
-from edgetrain.api.devices.enrol_device import ID_DIGITS
-from edgetrain.api.routes import ROUTES
+from edgetrain.common.p256 import fingerprint, new_key
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import SignInFailed, SignInUnavailable, UserNotFound
 from edgetrain.sdk.cloud.clouds import poll_interval
@@ -31,9 +30,10 @@ from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
 from edgetrain.sdk.users.tokens import ask_for_token
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.support.p256 import fingerprint, new_key
+from edgetrain.server.api.devices.enrol_device import ID_DIGITS
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
 
 #: Requests at a time. A new account runs 10 functions at once.
 AT_ONCE: Final = 6

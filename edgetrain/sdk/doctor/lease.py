@@ -12,7 +12,7 @@ from pydantic import Field
 from edgetrain import keys, limits
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.errors import TransientError
-from edgetrain.stores.rows import TableRows
+from edgetrain.storage.rows import TableRows
 
 BEAT_SECONDS: Final = 2
 #: A check whose row has not changed for this long is dead, and its last requests have ended. No clocks are compared.

@@ -8,8 +8,8 @@ from edgetrain.contracts import EnrolmentRow, Poller
 from edgetrain.sdk.doctor.lease import Lease
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import SignIn
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 def delete_leftovers(

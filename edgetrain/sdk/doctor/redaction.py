@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from edgetrain.text.printable import printable
+from edgetrain.common.text.printable import printable
 
 MAX_CHARACTERS: Final = 600
 #: Pattern -> replacement, in order.

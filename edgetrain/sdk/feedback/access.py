@@ -4,15 +4,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.json_files import read_json
 from edgetrain.contracts import ObjectRow
-from edgetrain.detection.corrections import ROW, checked_objects
 from edgetrain.errors import ObjectsInvalid
+from edgetrain.models.detection.corrections import ROW, checked_objects
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
-from edgetrain.stores.central.feedback import FeedbackStore
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.text.classes import Classes
-from edgetrain.text.json_files import read_json
+from edgetrain.server.state.central.feedback import FeedbackStore
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 def connect_feedback(connection: Connection) -> FeedbackStore:

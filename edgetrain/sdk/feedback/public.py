@@ -7,14 +7,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
 from edgetrain.sdk.session import Session, format_task_argument
-from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Decision, FeedbackStatus, ObjectRow
     from edgetrain.sdk.feedback.documents import FeedbackDocument
-    from edgetrain.stores.central.feedback import FeedbackStore
+    from edgetrain.server.state.central.feedback import FeedbackStore
 
 #: The argument `status` -> the status in the state table.
 STATUSES: "Final[dict[str, FeedbackStatus | None]]" = {

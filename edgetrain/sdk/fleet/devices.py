@@ -7,16 +7,16 @@ from edgetrain.contracts import DeviceRow, ReportRow, Rollout
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.contracts.drift import SourceRow
 from edgetrain.errors import DataNotFound, DeviceNotFound
-from edgetrain.fleet.health import assess_health
-from edgetrain.fleet.rollouts import renumber_failure
+from edgetrain.federated.fleet.health import assess_health
+from edgetrain.federated.fleet.rollouts import renumber_failure
 from edgetrain.sdk.fleet.documents import (
     DeviceDocument,
     DevicesDocument,
     DeviceTask,
     RevokedDocument,
 )
-from edgetrain.stores.fleet.devices import DeviceStore
-from edgetrain.stores.fleet.removals import revoke_device
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.removals import revoke_device
 
 
 def list_devices(devices: DeviceStore, now: datetime | None = None) -> DevicesDocument:

@@ -7,9 +7,9 @@ from edgetrain import keys
 from edgetrain.errors import DeviceNotFound, UsageError
 from edgetrain.sdk.fleet.devices import find_devices
 from edgetrain.sdk.fleet.documents import ClientDocument, ClientsDocument, RestoredDocument
-from edgetrain.stores.fleet.devices import DeviceStore
-from edgetrain.stores.fleet.suspensions import restore_client
-from edgetrain.stores.fleet.tickets import TicketStore
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.suspensions import restore_client
+from edgetrain.server.state.fleet.tickets import TicketStore
 
 
 def list_clients(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str]) -> ClientsDocument:

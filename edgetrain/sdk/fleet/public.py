@@ -13,8 +13,8 @@ if TYPE_CHECKING:
         RevokedDocument,
     )
     from edgetrain.sdk.session import Session
-    from edgetrain.stores.fleet.devices import DeviceStore
-    from edgetrain.stores.fleet.tickets import TicketStore
+    from edgetrain.server.state.fleet.devices import DeviceStore
+    from edgetrain.server.state.fleet.tickets import TicketStore
 
 
 class Devices:
@@ -27,7 +27,7 @@ class Devices:
         """Return the `code` with which one device can enrol under this name within an hour, and the `api`. It cancels earlier codes."""
         from edgetrain.sdk.cloud.outputs import read_outputs
         from edgetrain.sdk.fleet.publisher import connect_publisher
-        from edgetrain.stores.fleet.enrolling import enrol
+        from edgetrain.server.state.fleet.enrolling import enrol
 
         publisher, fleet = connect_publisher(self._session.connection)
         api = read_outputs(self._session.connection).get("ApiUrl")
@@ -69,7 +69,7 @@ class Devices:
         return connect_publisher(self._session.connection)[1]
 
     def _registry(self, task: str | None) -> "tuple[TicketStore, DeviceStore, Sequence[str]]":
-        from edgetrain.stores.trained_tasks import trained_tasks
+        from edgetrain.server.state.trained_tasks import trained_tasks
 
         federation = self._session.open_federation(task)
         return federation.tickets, self._fleet(), [task] if task else trained_tasks(federation.models)

@@ -2,9 +2,9 @@
 
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
-from edgetrain.stores.fleet.devices import DeviceStore, DynamoDevices
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.storage.rows import TableRows
 
 
 def connect_publisher(connection: Connection) -> tuple[Publisher, DeviceStore]:

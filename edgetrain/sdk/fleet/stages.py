@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 from edgetrain import limits
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.errors import RolloutChanged, TransientError
-from edgetrain.fleet.stage_plans import describe_progress
-from edgetrain.fleet.stages import is_check_due
+from edgetrain.federated.fleet.stage_plans import describe_progress
+from edgetrain.federated.fleet.stages import is_check_due
 from edgetrain.sdk.cloud import outputs, ticks
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.stores.fleet.devices import DeviceStore, list_enrolled_ids
+from edgetrain.server.state.fleet.devices import DeviceStore, list_enrolled_ids
 
 
 def check_stages(

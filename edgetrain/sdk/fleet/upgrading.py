@@ -7,8 +7,8 @@ from functools import partial
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.stores.fleet.rollouts import Rollouts
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 def sign_earlier_rollouts(connection: Connection, say: Callable[[str], None]) -> None:

@@ -15,22 +15,22 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys, limits
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, ServedPointer, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy
-from edgetrain.prediction.answers import Answers, parse_answers
-from edgetrain.prediction.counting import MeasuredExamples, Monitor
-from edgetrain.prediction.encoders import EncodedInputs
-from edgetrain.prediction.interfaces import read_served_interface
-from edgetrain.prediction.predictor import open_encoder
-from edgetrain.prediction.reading import NPY
+from edgetrain.inputs.encoders import EncodedInputs
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.models.inference.answers import Answers, parse_answers
+from edgetrain.models.inference.counting import MeasuredExamples, Monitor
+from edgetrain.models.inference.interfaces import read_served_interface
+from edgetrain.models.inference.predictor import open_encoder
+from edgetrain.models.inference.reading import NPY
 from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, join_predictions
 from edgetrain.sdk.models.pretrained import VERSION as FIRST_VERSION
-from edgetrain.stores.base import ObjectStore, find_record
-from edgetrain.stores.central.endpoints import SageMakerEndpoints, not_promoted
-from edgetrain.support.array_types import Array
-from edgetrain.tables.examples import Form
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints, not_promoted
+from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.tasks.builtin import objects
 
 #: Versions with which an input is tried, if promotions happen while it is sent.

@@ -10,13 +10,13 @@ from edgetrain.contracts import FileEntry, Manifest
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ModelNotFound, UsageError
 from edgetrain.federated.weights import decode_as_views
-from edgetrain.prediction.interfaces import answer_fits
-from edgetrain.prediction.versions import add_attached_onnx, read_attached_onnx
+from edgetrain.models.inference.interfaces import answer_fits
+from edgetrain.models.inference.versions import add_attached_onnx, read_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.exports import Exporter, NoExport
 from edgetrain.sdk.models.onnx_records import measure_once
 from edgetrain.sdk.models.registry import fetch_version_files
-from edgetrain.stores.base import ObjectStore
+from edgetrain.storage.base import ObjectStore
 
 
 def attach_onnx(

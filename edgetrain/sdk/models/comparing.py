@@ -4,16 +4,16 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import DataIndex, Manifest
 from edgetrain.contracts.quality import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.judging.comparison import allows_change, compare_metrics, compare_versions, find_test_data
-from edgetrain.judging.verdicts import is_private
+from edgetrain.models.evaluation.comparison import allows_change, compare_metrics, compare_versions, find_test_data
+from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.base import read_record, read_verified
-from edgetrain.stores.current_task import find_index, read_program
-from edgetrain.stores.version_interfaces import find_change, find_live
-from edgetrain.tasks.silence import quiet
+from edgetrain.server.state.current_task import find_index, read_program
+from edgetrain.server.state.version_interfaces import find_change, find_live
+from edgetrain.storage.base import read_record, read_verified
 
 
 def compare_on_same_data(
@@ -37,7 +37,7 @@ def compare_on_same_data(
         return published
     try:
         with quiet():  # LiteRT prints a greeting
-            from edgetrain.stores.live_comparison import measure_both
+            from edgetrain.server.state.live_comparison import measure_both
 
             of_owner, of_other, caveats = measure_both(federation.models, owner, other, examples, index)
     except (DataInvalid, ObjectNotFound) as error:  # a damaged version must not prevent its own replacement

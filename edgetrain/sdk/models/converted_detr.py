@@ -6,13 +6,13 @@ from collections.abc import Callable
 from safetensors.numpy import load
 
 from edgetrain import keys, limits
+from edgetrain.common.application.files import bundled_file
+from edgetrain.common.user_cache import writable_folder
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import DetectorSpec
-from edgetrain.deployment.files import bundled_file
-from edgetrain.support.user_cache import writable_folder
-from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.builtin import objects
-from edgetrain.tasks.detr import description as detr
-from edgetrain.tasks.detr.conversion import convert, decoder_of
+from edgetrain.tasks.pretrained.detr import description as detr
+from edgetrain.tasks.pretrained.detr.conversion import convert, decoder_of
 
 
 def detr_files(say: Callable[[str], None]) -> dict[str, bytes]:

@@ -10,7 +10,7 @@ from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.evaluations import EvaluationDocument
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Comparison, Verdict
-from edgetrain.judging.verdicts import verdict_on
+from edgetrain.models.evaluation.verdicts import verdict_on
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions

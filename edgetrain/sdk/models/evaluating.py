@@ -11,51 +11,51 @@ from typing import Final
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.delivery import NO_FILES, Delivery
+from edgetrain.common.options import flag
+from edgetrain.common.quiet import quiet
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import LABEL_COLUMN, Manifest, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.contracts.quality import Quality, add_caveats
+from edgetrain.datasets.formats import check_kind_options
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
+from edgetrain.datasets.options import MEASURING, DataOptions, detect_format
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.detection.baselines import constant_metrics
-from edgetrain.detection.centres import MIN_SCORE
-from edgetrain.detection.findings import findings_in
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.inputs.registry import list_formats
-from edgetrain.judging.evaluations import describe_evaluation, describe_findings, join_evaluations
-from edgetrain.judging.onnx_checks import describe_difference
-from edgetrain.judging.verdicts import read_published_result
-from edgetrain.runtime.frozen import Measured, measure, measure_answers, measure_detections
-from edgetrain.runtime.metrics.evaluation import detections_in, infer_answers
-from edgetrain.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
-from edgetrain.runtime.own_data import Reader, as_array
-from edgetrain.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.runtime.trainers.program import TrainerProgram, load_program
-from edgetrain.sdk.data.formats import check_kind_options
-from edgetrain.sdk.data.options import MEASURING, DataOptions, detect_format
-from edgetrain.sdk.data.sources import open_named_data
+from edgetrain.inputs.tables.matching import match_classes, match_names
+from edgetrain.models.detection.baselines import constant_metrics
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.detection.findings import findings_in
+from edgetrain.models.evaluation.evaluations import describe_evaluation, describe_findings, join_evaluations
+from edgetrain.models.evaluation.onnx_checks import describe_difference
+from edgetrain.models.evaluation.verdicts import read_published_result
+from edgetrain.models.runtime.frozen import Measured, measure, measure_answers, measure_detections
+from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
+from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
+from edgetrain.models.runtime.own_data import Reader, as_array
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
 from edgetrain.sdk.models.exports import EXPORT_FOLDER, ONNX_FILES, Exporter, NoExport
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
-from edgetrain.stores.base import parse_record
-from edgetrain.stores.folder import FolderStore
-from edgetrain.stores.live_comparison import measure_by_names
-from edgetrain.stores.trainer_files import delivery_from
-from edgetrain.support.array_types import Array
-from edgetrain.support.delivery import NO_FILES, Delivery
-from edgetrain.support.options import flag
-from edgetrain.tables.matching import match_classes, match_names
+from edgetrain.server.state.live_comparison import measure_by_names
+from edgetrain.server.state.trainer_files import delivery_from
+from edgetrain.storage.base import parse_record
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.trainer_file import code_of
-from edgetrain.tasks.silence import quiet
-from edgetrain.text.names import listed
-from edgetrain.text.paths import from_home
 
 #: A model's metrics, its results by class, and the number of examples.
 Results = tuple[dict[str, float], Quality | Assessment, int]

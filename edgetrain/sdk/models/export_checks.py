@@ -6,16 +6,16 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
-from edgetrain.detection.output_formats import select_detections
 from edgetrain.errors import ProgramInvalid
-from edgetrain.prediction.answers import complete_probabilities, logits_to_probabilities
-from edgetrain.prediction.onnx_detector import OnnxDetector
-from edgetrain.prediction.predictor import load_onnx
-from edgetrain.runtime.trainers.answers import pieces_of
-from edgetrain.runtime.trainers.boxes import read_predictions
-from edgetrain.support.array_types import Array
+from edgetrain.models.detection.output_formats import select_detections
+from edgetrain.models.inference.answers import complete_probabilities, logits_to_probabilities
+from edgetrain.models.inference.onnx_detector import OnnxDetector
+from edgetrain.models.inference.predictor import load_onnx
+from edgetrain.models.runtime.trainers.answers import pieces_of
+from edgetrain.models.runtime.trainers.boxes import read_predictions
 
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4

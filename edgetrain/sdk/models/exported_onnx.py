@@ -13,17 +13,17 @@ import numpy as np
 import onnx
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
 from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
 from edgetrain.contracts.predictions import FROM_ARRAYS, ImageFit, ImageInput, OnnxSpec
-from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ProgramInvalid
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.made_up_inputs import encode_self_test, find_finite_answer
-from edgetrain.prediction.onnx_detector import OnnxDetector
-from edgetrain.prediction.onnx_model import OnnxModel
-from edgetrain.runtime.frozen_model import LOGITS
-from edgetrain.support.array_types import Array
-from edgetrain.text.names import listed
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.made_up_inputs import encode_self_test, find_finite_answer
+from edgetrain.models.inference.onnx_detector import OnnxDetector
+from edgetrain.models.inference.onnx_model import OnnxModel
+from edgetrain.models.runtime.frozen_model import LOGITS
 
 PROBABILITIES, VALUES = "probabilities", "values"
 PIXELS: Final = (0, 255)

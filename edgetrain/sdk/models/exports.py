@@ -17,22 +17,22 @@ import numpy as np
 import safetensors.numpy
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.common.delivery import Delivery
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec, without_onnx
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.prediction.versions import add_attached_onnx
-from edgetrain.runtime.trainers.arrays import as_given
-from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
-from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.definitions import EXPORT, has_export, model_change
-from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
-from edgetrain.runtime.trainers.program import TrainerProgram
+from edgetrain.models.inference.versions import add_attached_onnx
+from edgetrain.models.runtime.trainers.arrays import as_given
+from edgetrain.models.runtime.trainers.calls import Misused, blamed, seeded
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.definitions import EXPORT, has_export, model_change
+from edgetrain.models.runtime.trainers.frozen_weights import FrozenWeights
+from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.models.registry import fetch_version_files
-from edgetrain.stores.base import parse_record
-from edgetrain.stores.trainer_files import delivery_from
-from edgetrain.support.array_types import Array, Float32
-from edgetrain.support.delivery import Delivery
-from edgetrain.support.whole_files import replace_file
+from edgetrain.server.state.trainer_files import delivery_from
+from edgetrain.storage.base import parse_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.files.trainer_file import TrainerTask, code_of

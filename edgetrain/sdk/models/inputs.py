@@ -8,30 +8,30 @@ from typing import Any
 
 import numpy as np
 
-from edgetrain.datasets.tabular.frames import convert_to_array, convert_to_table, is_frame, is_named
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import READING
+from edgetrain.common.text.option_words import Words, as_flag, option
+from edgetrain.common.text.paths import from_home
+from edgetrain.datasets.from_options import parse_table_options
+from edgetrain.datasets.options import PREDICTING, DataOptions
+from edgetrain.datasets.tables.frames import convert_to_array, convert_to_table, is_frame, is_named
 from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
-from edgetrain.inputs.images.examples import is_image_file
-from edgetrain.prediction.encoders import (
+from edgetrain.inputs.encoders import (
     InputEncoder,
     Inputs,
     Recordings,
 )
-from edgetrain.prediction.reading import parse_instances, read_input_file, takes_option
-from edgetrain.prediction.refusals import (
+from edgetrain.inputs.images.examples import is_image_file
+from edgetrain.inputs.refusals import (
     describe_expected_instance,
     make_wrong_input_error,
     name_instances,
     name_python_option,
 )
-from edgetrain.sdk.data.options import PREDICTING, DataOptions
-from edgetrain.sdk.data.sources import parse_table_options
-from edgetrain.tables.positions import are_positions, name_by_position
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import listed
-from edgetrain.text.option_groups import READING
-from edgetrain.text.option_words import Words, as_flag, option
-from edgetrain.text.paths import from_home
+from edgetrain.inputs.tables.positions import are_positions, name_by_position
+from edgetrain.models.inference.reading import parse_instances, read_input_file, takes_option
 
 
 @dataclass(frozen=True)

@@ -6,19 +6,19 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import UsageError
-from edgetrain.prediction.made_up_inputs import make_self_test
-from edgetrain.prediction.versions import is_detector
-from edgetrain.runtime.frozen import measure
+from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.models.inference.versions import is_detector
+from edgetrain.models.runtime.frozen import measure
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import DownloadDocument, Int8Document
 from edgetrain.sdk.models.int8_images import Images, fetch_imported_images, own_images
 from edgetrain.sdk.models.registry import describe_local_files, fetch_version_files, write_folder
 from edgetrain.sdk.runs.personal_models import files_of_client
-from edgetrain.tasks.int8.conversion import convertible, to_int8
-from edgetrain.tasks.silence import quiet
+from edgetrain.tasks.export.int8.conversion import convertible, to_int8
 
 #: The version's files that are needed, or passed on.
 FILES: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.LICENSE_FILE, keys.REFERENCE_FILE)

@@ -9,18 +9,18 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys, limits
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, DataIndex, Manifest, TaskSpec
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.detection.images import read_rgb, resize
 from edgetrain.errors import DataFileInvalid, DataNotFound, PictureInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.headers import read_header
 from edgetrain.federated.privacy.origins import PRIVACY
-from edgetrain.stores.base import ObjectStore, find_record, open_verified, read_verified
-from edgetrain.stores.current_task import find_index
-from edgetrain.support.array_types import Array
+from edgetrain.inputs.images.decoding import read_rgb, resize
+from edgetrain.server.state.current_task import find_index
+from edgetrain.storage.base import ObjectStore, find_record, open_verified, read_verified
 
 #: The most images for calibration.
 CALIBRATION: Final = 100

@@ -11,16 +11,16 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import plain
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.datasets.splits import SPLIT_NAMES, Split
 from edgetrain.errors import DataInvalid
+from edgetrain.inputs import encoders
 from edgetrain.inputs.images.examples import is_image_file
-from edgetrain.prediction import encoders
-from edgetrain.runtime.own_data import Inputs, OwnData
-from edgetrain.runtime.trainers.program import TrainerProgram
-from edgetrain.support.array_types import Array
-from edgetrain.text.folders import files_below
-from edgetrain.text.names import plain
+from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.models.runtime.trainers.program import TrainerProgram
 
 #: `x`, and the arrays of `y` by name.
 Examples = tuple[Inputs, Mapping[str, Array]]

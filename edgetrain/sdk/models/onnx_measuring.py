@@ -10,27 +10,27 @@ from typing import Final
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES
 from edgetrain.contracts.onnx_checks import OnnxCheck, OnnxScores
 from edgetrain.contracts.predictions import OnnxSpec
-from edgetrain.detection.scoring import average_precision
 from edgetrain.errors import DataInvalid, PermanentError
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.runtime.metrics.assessing import MAE, RMSE
-from edgetrain.runtime.metrics.evaluation import Tested, detections_in, evaluated, infer_answers, predicted
-from edgetrain.runtime.metrics.tallies import ROWS, assess_tally, metrics_of, tally_answers
-from edgetrain.runtime.own_data import as_array
-from edgetrain.runtime.trainers.answers import pieces_of
-from edgetrain.runtime.trainers.calls import Misused
-from edgetrain.runtime.trainers.program import TrainerProgram
+from edgetrain.models.detection.scoring import average_precision
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.runtime.metrics.assessing import MAE, RMSE
+from edgetrain.models.runtime.metrics.evaluation import Tested, detections_in, evaluated, infer_answers, predicted
+from edgetrain.models.runtime.metrics.tallies import ROWS, assess_tally, metrics_of, tally_answers
+from edgetrain.models.runtime.own_data import as_array
+from edgetrain.models.runtime.trainers.answers import pieces_of
+from edgetrain.models.runtime.trainers.calls import Misused
+from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.models.exports import NoExport, Weights
 from edgetrain.sdk.models.onnx_examples import Examples, Paired, pair_examples
 from edgetrain.sdk.models.registry import write_folder
-from edgetrain.support.array_types import Array
-from edgetrain.support.cores import usable_cores
-from edgetrain.text.figures import counted
 
 MSE, R2, BALANCED = "mean_squared_error", "r2_score", "balanced_accuracy"
 #: The metrics that are compared if the trainer has a `predict`. The second of each kind shows a rare class that is lost.

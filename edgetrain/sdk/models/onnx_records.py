@@ -3,22 +3,22 @@
 from collections.abc import Callable, Iterator, Mapping
 
 from edgetrain import keys
-from edgetrain.checks.data_and_program import difference
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.weights import decode_as_views
-from edgetrain.judging.onnx_checks import read_onnx_check
-from edgetrain.judging.verdicts import is_private
-from edgetrain.runtime.own_data import OwnData
+from edgetrain.models.evaluation.onnx_checks import read_onnx_check
+from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.models.runtime.own_data import OwnData
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_folders import ClientFolders
 from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
-from edgetrain.stores.base import ObjectStore, read_verified
-from edgetrain.stores.current_task import find_index
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.validation.data_and_program import difference
+from edgetrain.storage.base import ObjectStore, read_verified
 
 
 def measure_on_test_set(

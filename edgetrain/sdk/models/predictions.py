@@ -12,18 +12,18 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.printable import FORMULA, UNFIT
 from edgetrain.contracts.trainers import without_onnx
-from edgetrain.detection.detections import Detection
 from edgetrain.errors import ProgramInvalid, UsageError
-from edgetrain.prediction.answers import Answers
-from edgetrain.prediction.encoders import EncodedInputs, InputEncoder
-from edgetrain.prediction.outliers import Outliers, describe_outliers, join_outliers
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
+from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.models.inputs import read_parts
-from edgetrain.tables.cells import is_number
-from edgetrain.tasks.silence import quiet
-from edgetrain.text.paths import from_home
-from edgetrain.text.printable import FORMULA, UNFIT
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike

@@ -12,9 +12,9 @@ from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.sdk.cloud.federation import Federation, Registry
 from edgetrain.sdk.models.documents import PretrainedDocument
 from edgetrain.sdk.models.registry import list_models
-from edgetrain.stores.base import ObjectStore, find_record, write_record
+from edgetrain.storage.base import ObjectStore, find_record, write_record
 from edgetrain.tasks.builtin import objects
-from edgetrain.tasks.detr import description as detr
+from edgetrain.tasks.pretrained.detr import description as detr
 
 VERSION = 1
 

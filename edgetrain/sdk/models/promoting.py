@@ -1,13 +1,13 @@
-"""Promotes a version and waits until it is served (see `edgetrain.stores.central.promotions`)."""
+"""Promotes a version and waits until it is served (see `edgetrain.server.state.central.promotions`)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from edgetrain.contracts import Manifest, ServedPointer
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.deleted_versions import refuse_deleted_version
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.deleted_versions import refuse_deleted_version
+from edgetrain.storage.base import ObjectStore
 
 Progress = Callable[[str], None]
 

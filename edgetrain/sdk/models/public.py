@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.common.text.paths import from_home
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
-from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.session import Session
-    from edgetrain.stores.fleet.rollouts import Rollouts
+    from edgetrain.server.state.fleet.rollouts import Rollouts
 
 
 class Models:
@@ -50,8 +50,8 @@ class Models:
 
     def show(self, task: str | Path, version: int | None = None) -> "ModelVersion":
         """Return a version's metrics, origin and files, and in `monitoring` its drift and its evaluations."""
-        from edgetrain.history.monitoring import read_monitoring
         from edgetrain.sdk.models.registry import describe_model
+        from edgetrain.server.history.monitoring import read_monitoring
 
         federation, manifest = self._session.federation, self._find(task, version, with_deleted=True)
         monitoring = None if federation.devices is None else read_monitoring(federation.devices.monitoring, manifest)
@@ -87,7 +87,7 @@ class Models:
         It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
         from edgetrain.contracts import TaskSpec
-        from edgetrain.prediction.versions import add_attached_onnx
+        from edgetrain.models.inference.versions import add_attached_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.registry import download_model, fetch_version_files
 
@@ -142,7 +142,7 @@ class Models:
         self, task: str | Path, rows: "RowsLike", *, version: int | None = None
     ) -> Iterator["Predictions"]:
         """Yield the result of `predict` in pieces, so that a long log or sound needs bounded memory."""
-        from edgetrain.prediction.versions import explain_unusable, list_needed_files
+        from edgetrain.models.inference.versions import explain_unusable, list_needed_files
         from edgetrain.sdk.models.predictions import predict_batches_from_files
         from edgetrain.sdk.models.registry import fetch_version_files, read_served_pointer
 
@@ -182,7 +182,7 @@ class Models:
 
         from edgetrain.contracts.records import VersionAccess
         from edgetrain.sdk.models.documents import AccessDocument
-        from edgetrain.stores import version_access
+        from edgetrain.server.state import version_access
 
         manifest, federation = self._find(task, version), self._session.federation
         if is_open is not None:
@@ -230,18 +230,18 @@ class Models:
         The result's `comparison` is with the version that was live. If that is better or has another interface, `confirm` is called
         first, and may raise to keep it.
         """
-        from edgetrain.detection.baselines import worse_than_constant
         from edgetrain.federated.privacy.audience import describe_api_audience
-        from edgetrain.judging.comparison import warn_about
-        from edgetrain.judging.onnx_checks import read_onnx_caveats
-        from edgetrain.prediction.interfaces import read_served_interface
-        from edgetrain.prediction.sample_requests import format_curl
-        from edgetrain.prediction.versions import check_usable
+        from edgetrain.models.detection.baselines import worse_than_constant
+        from edgetrain.models.evaluation.comparison import warn_about
+        from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
+        from edgetrain.models.inference.interfaces import read_served_interface
+        from edgetrain.models.inference.sample_requests import format_curl
+        from edgetrain.models.inference.versions import check_usable
         from edgetrain.sdk.models import promoting as serving
         from edgetrain.sdk.models.at_endpoint import read_served_description
         from edgetrain.sdk.models.documents import PromoteDocument
-        from edgetrain.stores.central.promotions import Promotions
-        from edgetrain.stores.version_interfaces import find_live
+        from edgetrain.server.state.central.promotions import Promotions
+        from edgetrain.server.state.version_interfaces import find_live
 
         session, manifest = self._session, self._find(task, version)
         if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
@@ -299,7 +299,7 @@ class Models:
 
         If the version that it replaces is better or has another interface, `confirm` is called first, and may raise to keep that one.
         """
-        from edgetrain.fleet.stage_plans import parse_stage_plan
+        from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
 
         plan = parse_stage_plan(stages, wait, needs_counts=needs_counts)
@@ -385,22 +385,22 @@ class Models:
 
     def _rollouts(self) -> "Rollouts":
         from edgetrain.sdk.fleet.publisher import connect_publisher
-        from edgetrain.stores.fleet.rollouts import Rollouts
+        from edgetrain.server.state.fleet.rollouts import Rollouts
 
         publisher, devices = connect_publisher(self._session.connection)
         return Rollouts(devices, self._session.federation.models, publisher, partial(datetime.now, UTC))
 
     def _export(self, task: str | Path, path: Path) -> None:
         """Write the downloaded version in the folder of `path` as a `.keras` or `.onnx` file."""
+        from edgetrain.common.quiet import quiet
         from edgetrain.contracts import TaskSpec
         from edgetrain.federated.weights import decode
         from edgetrain.sdk.session import format_task_argument
-        from edgetrain.tasks.silence import quiet
 
         known = self._session.task(format_task_argument(task))
         with quiet():
-            from edgetrain.tasks.keras_files import save_keras
-            from edgetrain.tasks.onnx_files import save_onnx
+            from edgetrain.tasks.export.keras_files import save_keras
+            from edgetrain.tasks.export.onnx_files import save_onnx
 
         spec = TaskSpec.model_validate_json(path.with_name(keys.SPEC_FILE).read_bytes())
         save = save_keras if path.suffix == ".keras" else save_onnx

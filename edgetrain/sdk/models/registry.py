@@ -5,19 +5,19 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 from edgetrain import keys
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import DataIndex, FileEntry, Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, ProgramInvalid
 from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.inputs.declarations import find_settings
-from edgetrain.judging.onnx_checks import read_onnx_caveats
-from edgetrain.judging.verdicts import append_caveats
-from edgetrain.prediction.versions import add_attached_onnx
+from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
+from edgetrain.models.evaluation.verdicts import append_caveats
+from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
-from edgetrain.stores.base import ObjectStore, find_record, read_record, sha256_of
-from edgetrain.stores.deleted_versions import read_deletion_time, refuse_deleted_version, select_manifests
-from edgetrain.support.whole_files import replace_file
+from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version, select_manifests
+from edgetrain.storage.base import ObjectStore, find_record, read_record, sha256_of
 
 
 def list_models(federation: Federation, task: str | None = None, *, with_deleted: bool = False) -> Iterator[Manifest]:

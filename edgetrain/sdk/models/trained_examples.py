@@ -9,13 +9,13 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys, limits
 from edgetrain.contracts import Manifest
-from edgetrain.datasets.image_sides import identify_file
-from edgetrain.datasets.known_sides import KnownSides
-from edgetrain.datasets.overlap import list_telling_keys
+from edgetrain.datasets.holdout.image_sides import identify_file
+from edgetrain.datasets.holdout.known_sides import KnownSides
+from edgetrain.datasets.holdout.overlap import list_telling_keys
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.sdk.data.stored_sides import count_examples, find_dataset, find_sides, find_trained
-from edgetrain.stores.base import ObjectStore, find_record
-from edgetrain.stores.failures import code_of
+from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.failures import code_of
 
 #: Larger training data are not downloaded for this count.
 MAX_BYTES: Final = 2048 * limits.MIB

@@ -19,9 +19,9 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.privacy.documents import PlainUse, PrivacyDocument, PrivateRun, PrivateStatistics
 from edgetrain.sdk.privacy.evaluations import has_measured_clients
-from edgetrain.stores.base import ObjectStore, read_record
-from edgetrain.stores.privacy_budgets import charged_devices, running_runs
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.server.state.privacy_budgets import charged_devices, running_runs
+from edgetrain.storage.base import ObjectStore, read_record
+from edgetrain.storage.s3 import S3ObjectStore
 
 #: The session's name in CloudTrail.
 SESSION: Final = "edgetrain-verify"

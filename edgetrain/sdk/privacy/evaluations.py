@@ -4,13 +4,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import DataIndex, Manifest, RunInput, RunRecord
 from edgetrain.federated.privacy.origins import PRIVACY, has_public_test
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.base import find_record
-from edgetrain.stores.current_task import find_index
-from edgetrain.stores.live_version import resolve_base_version
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.state.live_version import resolve_base_version
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.storage.base import find_record
 
 
 def has_measured_clients(federation: Federation, run_id: str) -> bool:

@@ -10,8 +10,8 @@ from edgetrain.contracts import DataIndex
 from edgetrain.sdk.data.erasure.examples import list_images, read_indexes
 from edgetrain.sdk.data.stored_sides import find_dataset, store_sides
 from edgetrain.sdk.pruning.selection import Item
-from edgetrain.stores.base import ObjectStore, StoredVersion, find_record, read_record
-from edgetrain.stores.current_task import find_index, replace_index
+from edgetrain.server.state.current_task import find_index, replace_index
+from edgetrain.storage.base import ObjectStore, StoredVersion, find_record, read_record
 
 #: An import without an index counts as interrupted when its newest object is this old.
 MAX_IMPORT_PAUSE: Final = timedelta(days=1)

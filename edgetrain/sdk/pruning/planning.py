@@ -13,9 +13,9 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.pruning.datasets import StoredDatasets
 from edgetrain.sdk.pruning.selection import UNCONFIRMED, Item, Selection
-from edgetrain.stores.base import ObjectStore, StoredVersion, find_record, read_record
-from edgetrain.stores.central.trainings import find_deletion_time, settled_training, training_ids
-from edgetrain.stores.run_history import settled
+from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
+from edgetrain.server.state.run_history import settled
+from edgetrain.storage.base import ObjectStore, StoredVersion, find_record, read_record
 
 #: Gets a task and its version numbers, and yields those that endpoints or devices need, each with the reason.
 ListReleased = Callable[[str, Sequence[int]], Iterable[tuple[int | None, str]]]

@@ -13,7 +13,7 @@ from edgetrain.sdk.pruning.datasets import mark_dataset
 from edgetrain.sdk.pruning.documents import PrunedItem, PruneDocument
 from edgetrain.sdk.pruning.planning import ListReleased, TaskPlan
 from edgetrain.sdk.pruning.selection import Item, Selection
-from edgetrain.stores.base import StoredVersion, write_record
+from edgetrain.storage.base import StoredVersion, write_record
 
 #: The time in which a promotion, a roll-out or a start that has just found no mark completes its write.
 SETTLING_SECONDS: Final = 3

@@ -7,11 +7,11 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.models.registry import read_served_pointer
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.executions import StepFunctionsExecutions
-from edgetrain.stores.fleet.devices import DeviceStore, DynamoDevices
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.schedules import ScheduleStore
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.storage.executions import StepFunctionsExecutions
+from edgetrain.storage.rows import TableRows
 
 
 def list_released(

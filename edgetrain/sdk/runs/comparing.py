@@ -17,20 +17,20 @@ from edgetrain.errors import ModelDiverged, TrainingFailed, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.history.facts import RunFacts
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting import prices
-from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
-from edgetrain.runtime.central import Examples, Plan, Point, large_batch, marks_of, plain, train_centrally
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.steps import examples_trained
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.central import Examples, Plan, Point, large_batch, marks_of, plain, train_centrally
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.steps import examples_trained
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CostItem, CurvePoint, WayDocument
 from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
 from edgetrain.sdk.runs.records import read_run
-from edgetrain.stores.base import read_verified
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import read_verified
 
 #: Receives the way that is being trained, the finished epochs and the total.
 Progress = Callable[[str, float, float], None]

@@ -8,23 +8,23 @@ from typing import Any, Literal
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
+from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
-from edgetrain.judging.evaluations import join_evaluations
-from edgetrain.sdk.data.options import DataOptions
+from edgetrain.models.evaluation.evaluations import join_evaluations
 from edgetrain.sdk.models.registry import download_model, find_model
 from edgetrain.sdk.privacy.evaluations import warn_of_evaluation
 from edgetrain.sdk.runs.planning import site_needs
 from edgetrain.sdk.runs.public import Run
 from edgetrain.sdk.runs.reachable import check_reachable
 from edgetrain.sdk.session import Session, format_task_argument
-from edgetrain.stores.base import ObjectStore, find_record, read_record
-from edgetrain.stores.failures import code_of
-from edgetrain.stores.live_version import require_live_version
-from edgetrain.stores.starting import start_or_resume
-from edgetrain.text.paths import from_home
+from edgetrain.server.state.live_version import require_live_version
+from edgetrain.server.state.starting import start_or_resume
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.storage.base import ObjectStore, find_record, read_record
+from edgetrain.storage.failures import code_of
 
 
 def evaluate_versions(

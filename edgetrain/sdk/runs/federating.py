@@ -5,9 +5,6 @@ from pathlib import Path
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.checks.combinations import Draft
-from edgetrain.checks.run_options import RunOptions
-from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.quality import InterfaceChange
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
@@ -21,8 +18,11 @@ from edgetrain.sdk.runs.reachable import check_reachable
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
-from edgetrain.stores.starting import start_or_resume
-from edgetrain.stores.trained_tasks import is_trained
+from edgetrain.server.state.starting import start_or_resume
+from edgetrain.server.state.trained_tasks import is_trained
+from edgetrain.server.validation.combinations import Draft
+from edgetrain.server.validation.run_options import RunOptions
+from edgetrain.server.validation.unused import notes_on_unused
 
 
 def compose_run(

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from edgetrain.contracts import RunRecord
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import EdgetrainError, RunNotFound, TransientError
-from edgetrain.history.rounds import RoundInProgress, RunHistory
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.records import failure, round_document
-from edgetrain.stores.run_history import find_row, read_run_record
-from edgetrain.stores.starting import StartedRun
+from edgetrain.server.history.rounds import RoundInProgress, RunHistory
+from edgetrain.server.state.run_history import find_row, read_run_record
+from edgetrain.server.state.starting import StartedRun
 
 Clock = Callable[[], float]
 #: Following fails when the cloud has been unreachable for this many seconds.

@@ -1,4 +1,4 @@
-"""Compose a run's input from options (`edgetrain.checks.run_options`), which override the fields of a document."""
+"""Compose a run's input from options (`edgetrain.server.validation.run_options`), which override the fields of a document."""
 
 from collections.abc import Mapping
 from copy import deepcopy
@@ -7,11 +7,11 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from edgetrain.checks.run_options import OPTIONS, RunOptions
+from edgetrain.common.text.json_files import name_of, read_json
+from edgetrain.common.text.values import number_of, share_of
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import InvalidRunInput, UsageError
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.text.json_files import name_of, read_json
-from edgetrain.text.values import number_of, share_of
+from edgetrain.server.validation.run_options import OPTIONS, RunOptions
 
 if TYPE_CHECKING:
     from edgetrain.contracts import RunInput
@@ -52,9 +52,9 @@ def compose(
         UsageError: the task is missing, or the file of a strategy.
         InvalidRunInput: an option is unknown, or a field is invalid; the message names it.
     """
-    from edgetrain.checks.inputs import parse_input
     from edgetrain.contracts import CUSTOM_STRATEGY
     from edgetrain.sdk.runs.strategies import find_own_strategy
+    from edgetrain.server.validation.inputs import parse_input
     from edgetrain.tasks.registry import read_task_name
 
     _check_names(options)
@@ -95,8 +95,8 @@ def overridden(document: Mapping[str, Any], options: Mapping[str, Any]) -> dict[
     Raises:
         InvalidRunInput: the document has a field that no input has.
     """
-    from edgetrain.checks.inputs import parse_input
     from edgetrain.contracts import RunInput
+    from edgetrain.server.validation.inputs import parse_input
 
     if document.keys() - RunInput.model_fields.keys():
         parse_input({**document, "task": "checked"})

@@ -10,13 +10,13 @@ from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.federated.templates import replace_weights
 from edgetrain.federated.weights import decode, encode
-from edgetrain.runtime.client_side import own_weights
+from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.registry import describe_local_files, write_folder
-from edgetrain.stores.base import ObjectStore, read_verified
-from edgetrain.stores.client_states import ClientStates
-from edgetrain.stores.run_history import last_updates, read_index_of, read_run_record
-from edgetrain.stores.strategy_code import read_client_code
+from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
+from edgetrain.server.state.strategy_code import read_client_code
+from edgetrain.storage.base import ObjectStore, read_verified
+from edgetrain.storage.client_states import ClientStates
 
 
 @dataclass(frozen=True)

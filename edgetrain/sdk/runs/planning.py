@@ -1,4 +1,4 @@
-"""Estimates a run in a deployment (see `edgetrain.reporting.planning`), and finds what it takes of its sites' budgets."""
+"""Estimates a run in a deployment (see `edgetrain.server.reports.planning`), and finds what it takes of its sites' budgets."""
 
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
@@ -9,19 +9,19 @@ from typing import Any, TypeVar
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.checks.default_masks import warn_of_plain_sums
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.run import check_plan, check_run
-from edgetrain.checks.site_needs import lacks_masks
+from edgetrain.common.quiet import quiet
 from edgetrain.contracts import MIN_MASKED
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError
-from edgetrain.reporting.planning import Platform, estimate
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.current_task import find_current_spec, has_fedsgd
-from edgetrain.stores.fleet.reachable import lack_of_devices
-from edgetrain.stores.run_context import StoredContext, site_store
-from edgetrain.tasks.silence import quiet
+from edgetrain.server.reports.planning import Platform, estimate
+from edgetrain.server.state.current_task import find_current_spec, has_fedsgd
+from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.run_context import StoredContext, site_store
+from edgetrain.server.validation.default_masks import warn_of_plain_sums
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.run import check_plan, check_run
+from edgetrain.server.validation.site_needs import lacks_masks
 
 Checked = TypeVar("Checked")
 

@@ -5,8 +5,8 @@ from functools import cache
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.common.reporter import note_verdict
 from edgetrain.errors import UsageError
-from edgetrain.sdk.reporter import note_verdict
 
 if TYPE_CHECKING:
     from edgetrain.errors import EdgetrainError
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.results import Result
     from edgetrain.sdk.runs.trainings import TrainingExecution, Trainings
     from edgetrain.sdk.session import Session
-    from edgetrain.stores.starting import StartedRun
+    from edgetrain.server.state.starting import StartedRun
 
 
 class Run:
@@ -93,7 +93,7 @@ class Run:
 
     def resume(self, rounds: int | None = None) -> "Run":
         """Continue after the last finished step. `rounds` is a larger total number of rounds."""
-        from edgetrain.stores.starting import resume_run
+        from edgetrain.server.state.starting import resume_run
 
         return Run(self._session, resume_run(self._session.federation, self.run_id, rounds), self._task)
 
@@ -105,8 +105,8 @@ class Run:
         from edgetrain.sdk.runs.personal_models import own_models
         from edgetrain.sdk.runs.reports import write_page
         from edgetrain.sdk.runs.results import Result
-        from edgetrain.stores.base import read_record, read_verified
-        from edgetrain.stores.deleted_versions import refuse_deleted_version
+        from edgetrain.server.state.deleted_versions import refuse_deleted_version
+        from edgetrain.storage.base import read_record, read_verified
 
         federation, run = self._session.federation, self.read()
         if run.input.is_evaluation:

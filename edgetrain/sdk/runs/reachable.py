@@ -5,12 +5,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import DataIndex
 from edgetrain.errors import InvalidRunInput, NotDeployed
 from edgetrain.sdk.session import Session
-from edgetrain.stores.current_task import find_index, read_program
-from edgetrain.stores.fleet.reachable import ENROL, describe_sleep, lack_of_devices, needed_devices
+from edgetrain.server.state.current_task import find_index, read_program
+from edgetrain.server.state.fleet.reachable import ENROL, describe_sleep, lack_of_devices, needed_devices
+from edgetrain.server.validation.inputs import parse_input
 
 
 def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrolled: bool) -> None:

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from edgetrain import errors, keys
-from edgetrain.checks.validation import may_keep_best
 from edgetrain.contracts import (
     Cohort,
     DataIndex,
@@ -20,9 +19,7 @@ from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
-from edgetrain.history.reading import read_evaluation, read_quality
-from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
-from edgetrain.judging.verdicts import add_history, verdict_on
+from edgetrain.models.evaluation.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import (
     ModelDocument,
@@ -32,16 +29,19 @@ from edgetrain.sdk.runs.documents import (
     RunSummary,
     UpdateDocument,
 )
-from edgetrain.stores.base import find_record, read_record
-from edgetrain.stores.current_task import find_index
-from edgetrain.stores.run_history import (
+from edgetrain.server.history.reading import read_evaluation, read_quality
+from edgetrain.server.history.rounds import FinishedRound, RunHistory, read_rounds
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.state.run_history import (
     RunState,
     find_row,
     not_found,
     read_run_record,
     settled,
 )
-from edgetrain.stores.starting import StartedRun, find_latest_execution, find_running_execution
+from edgetrain.server.state.starting import StartedRun, find_latest_execution, find_running_execution
+from edgetrain.server.validation.validation import may_keep_best
+from edgetrain.storage.base import find_record, read_record
 
 
 def stop_run(federation: Federation, run_id: str) -> bool:

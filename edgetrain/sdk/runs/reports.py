@@ -5,16 +5,16 @@ from dataclasses import replace
 
 from edgetrain import keys
 from edgetrain.errors import UsageError
-from edgetrain.history.facts import RunFacts
-from edgetrain.history.reading import read_current_facts
-from edgetrain.reporting.comparison import MAX_RUNS, comparison
-from edgetrain.reporting.image_files import images_of
-from edgetrain.reporting.page import report
-from edgetrain.reporting.trainings.facts import read_training_facts
-from edgetrain.reporting.trainings.page import training_report
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.records import read_run_state
-from edgetrain.stores.central.jobs import Jobs
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.history.reading import read_current_facts
+from edgetrain.server.reports.comparison import MAX_RUNS, comparison
+from edgetrain.server.reports.image_files import images_of
+from edgetrain.server.reports.page import report
+from edgetrain.server.reports.trainings.facts import read_training_facts
+from edgetrain.server.reports.trainings.page import training_report
+from edgetrain.server.state.central.jobs import Jobs
 
 
 def run_facts(federation: Federation, run_id: str) -> RunFacts:

@@ -12,6 +12,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.common.installation import install_command
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.learners import describe_missing_network
@@ -20,11 +24,7 @@ from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.support.installation import install_command
-from edgetrain.support.random_state import random_state_kept
-from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.base import Task
-from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     import keras
@@ -117,7 +117,7 @@ class Result:
     @property
     def importance(self) -> dict[str, float]:
         """For trees: each column's share of the gain of all splits, the largest first. It is empty for other models."""
-        from edgetrain.runtime.learners import rank_columns
+        from edgetrain.models.runtime.learners import rank_columns
 
         return rank_columns(self._spec, self._trained)
 
@@ -151,8 +151,8 @@ class Result:
             TaskNotFound: The task is unknown here.
             UsageError: Its model is not the one that was trained.
         """
+        from edgetrain.common.quiet import quiet
         from edgetrain.sdk.arguments import task_named
-        from edgetrain.tasks.silence import quiet
 
         if self._spec.trainer is not None:
             raise UsageError(without_keras(self._spec.task))
@@ -160,7 +160,7 @@ class Result:
             raise UsageError(describe_missing_network(self._spec.task))
         task = self._task() if model is None else task_named(model, self._spec)
         with quiet(), random_state_kept():
-            from edgetrain.tasks.keras_files import keras_model
+            from edgetrain.tasks.export.keras_files import keras_model
 
             return keras_model(task, self._spec, self.weights, self._frozen)
 

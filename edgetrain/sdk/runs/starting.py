@@ -5,14 +5,14 @@ from copy import deepcopy
 from typing import Any
 
 from edgetrain import keys, limits
-from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.contracts import RunRecord
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.inputs import CLIENTS, WantedRun
 from edgetrain.sdk.runs.records import count_clients
 from edgetrain.sdk.runs.strategies import upload_strategy
-from edgetrain.stores.base import find_record
-from edgetrain.stores.current_task import find_current_spec
+from edgetrain.server.state.current_task import find_current_spec
+from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.storage.base import find_record
 from edgetrain.tasks.base import Task
 
 

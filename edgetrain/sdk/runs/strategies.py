@@ -14,8 +14,8 @@ from edgetrain.federated.strategies.client_sides import describe_client_side
 from edgetrain.federated.strategies.custom import load_custom_strategy, read_strategy_settings
 from edgetrain.federated.strategies.trial import try_strategy
 from edgetrain.sdk.tasks.programs import current_program
-from edgetrain.stores.base import ObjectStore, read_record
-from edgetrain.stores.current_task import file_of
+from edgetrain.server.state.current_task import file_of
+from edgetrain.storage.base import ObjectStore, read_record
 
 GROUP: Final = "edgetrain.strategies"
 

@@ -10,18 +10,18 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_as
 from edgetrain.contracts import ScoredModel, TrainingInput, TrainingRecord
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
-from edgetrain.judging.verdicts import verdict_of
+from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
 from edgetrain.sdk.runs.records import failure
-from edgetrain.stores.base import ObjectStore, find_record
-from edgetrain.stores.central.trainings import find_deletion_time, settled_training, training_ids
-from edgetrain.stores.executions import Execution, Executions, StepFunctionsExecutions
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
+from edgetrain.server.validation.inputs import parse_as
+from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.executions import Execution, Executions, StepFunctionsExecutions
+from edgetrain.storage.s3 import S3ObjectStore
 
 if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient

@@ -4,10 +4,10 @@ from dataclasses import asdict
 
 from edgetrain import keys
 from edgetrain.errors import RunNotFound
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.documents import FindingDocument, VerifiedRound, VerifiedRunDocument
 from edgetrain.sdk.session import Session
-from edgetrain.stores.run_history import find_row, refuse_deleted_run
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.run_history import find_row, refuse_deleted_run
 
 
 def verify(session: Session, run_id: str, *, noise: bool) -> VerifiedRunDocument:

@@ -11,10 +11,10 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
-from edgetrain.stores.executions import StepFunctionsExecutions
-from edgetrain.stores.fleet.monitoring import MonitoringStore
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.schedules import ScheduleStore, allow_rollouts
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
+from edgetrain.storage.executions import StepFunctionsExecutions
+from edgetrain.storage.rows import TableRows
 
 TICKS: Final = {"federated": "RunSchedules", "central": "RunCentralSchedules"}
 MACHINES: Final = {"federated": "StateMachineArn", "central": "CentralTrainingArn"}
@@ -64,7 +64,7 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
 
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
     """See `Schedules.remove`."""
-    from edgetrain.operations.schedules.attention import update_attention
+    from edgetrain.server.operations.schedules.attention import update_attention
 
     store, outputs = connect_schedules(session), read_outputs(session.connection)
 

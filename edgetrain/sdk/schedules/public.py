@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
-from edgetrain.checks.run_options import RunOptions
 from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.server.validation.run_options import RunOptions
 
 if TYPE_CHECKING:
     from edgetrain.contracts.schedules import Attempt, ScheduleEntry, SchedulesDocument
@@ -55,7 +55,7 @@ class Schedules:
             InvalidRunInput: The run or the training would be refused.
             NotDeployed: The deployment cannot run such a schedule.
         """
-        from edgetrain.fleet.stage_plans import parse_stage_plan
+        from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.schedules.setting import WantedSchedule, set_schedule
 
         wanted = WantedSchedule(

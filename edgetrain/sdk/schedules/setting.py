@@ -8,20 +8,13 @@ from numbers import Real
 from typing import Any, Final
 
 from edgetrain import limits
-from edgetrain.checks.combinations import Draft
-from edgetrain.checks.inputs import parse_as
-from edgetrain.checks.run import CheckedRun, check_run
-from edgetrain.checks.run_options import name_option
-from edgetrain.checks.unused import notes_on_unused
+from edgetrain.common.text.durations import format_duration, parse_duration
 from edgetrain.contracts import TrainingInput
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import ScheduleEntry, TaskSchedule, format_time
 from edgetrain.errors import UsageError
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.judging.verdicts import is_private
-from edgetrain.operations.schedules import budgets, places
-from edgetrain.operations.schedules.attention import update_attention
-from edgetrain.operations.schedules.planning import choose_base
+from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import check_as_caller, settle_masks
@@ -30,12 +23,19 @@ from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.schedules.acting import connect_schedules
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.tasks.task_files import check_changes, prepare_job
-from edgetrain.stores.current_task import find_current_spec, read_index
-from edgetrain.stores.fleet.monitoring import MonitoringStore
-from edgetrain.stores.live_version import find_live_version
-from edgetrain.stores.run_context import StoredContext, site_store
-from edgetrain.stores.schedules import allow_rollouts, summarise_schedule
-from edgetrain.text.durations import format_duration, parse_duration
+from edgetrain.server.operations.schedules import budgets, places
+from edgetrain.server.operations.schedules.attention import update_attention
+from edgetrain.server.operations.schedules.planning import choose_base
+from edgetrain.server.state.current_task import find_current_spec, read_index
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.live_version import find_live_version
+from edgetrain.server.state.run_context import StoredContext, site_store
+from edgetrain.server.state.schedules import allow_rollouts, summarise_schedule
+from edgetrain.server.validation.combinations import Draft
+from edgetrain.server.validation.inputs import parse_as
+from edgetrain.server.validation.run import CheckedRun, check_run
+from edgetrain.server.validation.run_options import name_option
+from edgetrain.server.validation.unused import notes_on_unused
 
 TIME_OF_DAY: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
 MAX_TOTAL_EPSILON: Final = 1e6

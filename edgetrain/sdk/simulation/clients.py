@@ -10,6 +10,10 @@ from itertools import cycle
 from pathlib import Path
 from typing import Any, Final, cast
 
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.delivery import Delivery
+from edgetrain.common.quiet import quiet
+from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import (
     ClientBatch,
     ClientData,
@@ -22,24 +26,20 @@ from edgetrain.contracts import (
     TrainClientRequest,
 )
 from edgetrain.errors import ProgramInvalid, TaskInvalid
-from edgetrain.rounds.evaluate_model import MeasureClients, compute_client_tally
-from edgetrain.rounds.run_loop import CohortTrainer
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.rounds.train_client import ProgramCache, train_client
-from edgetrain.runtime.metrics.tallies import Tally
-from edgetrain.runtime.programs import Program
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.metrics.tallies import Tally
+from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.processes import Processes
-from edgetrain.stores.folder import FolderStore, PrivateFolder
-from edgetrain.stores.memory_state_table import MemoryStateTable
-from edgetrain.stores.packed_folder import PackedFolder
-from edgetrain.support.cores import usable_cores
-from edgetrain.support.delivery import Delivery
-from edgetrain.support.user_cache import cache_folder
+from edgetrain.server.rounds.evaluate_model import MeasureClients, compute_client_tally
+from edgetrain.server.rounds.run_loop import CohortTrainer
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.train_client import ProgramCache, train_client
+from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.storage.folder import FolderStore, PrivateFolder
+from edgetrain.storage.packed_folder import PackedFolder
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.silence import quiet
 
 #: Clients have no deadline here.
 PATIENCE_SECONDS: Final = 1e9

@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from itertools import repeat
 from typing import Any, Final, TypeVar
 
+from edgetrain.common.cores import limited_to
 from edgetrain.errors import WorkerKilled
-from edgetrain.support.cores import limited_to
 
 Job = TypeVar("Job")
 Result = TypeVar("Result")

@@ -10,27 +10,22 @@ from pathlib import Path
 from typing import Any, Literal, Never, Unpack, cast
 
 from edgetrain import keys
-from edgetrain.checks.combinations import Draft, check_combinations
-from edgetrain.checks.run import check_run
-from edgetrain.checks.run_options import OtherRunOptions
-from edgetrain.checks.unused import notes_on_unused
+from edgetrain.common.cores import check_cores, limited_to
+from edgetrain.common.p256 import new_key
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.quality import add_caveats
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
-from edgetrain.history.reading import read_facts
-from edgetrain.history.rounds import FinishedRound, RunHistory
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_settings
-from edgetrain.judging.onnx_checks import describe_difference
-from edgetrain.judging.verdicts import append_caveats
-from edgetrain.reporting.baselines import list_lines
-from edgetrain.reporting.image_files import images_of
-from edgetrain.reporting.page import report
-from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.shared import RoundStores, read_spec
+from edgetrain.models.evaluation.onnx_checks import describe_difference
+from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
 from edgetrain.sdk.arguments import Given, open_simulation_inputs, refuse_unnamed
 from edgetrain.sdk.cloud.federation import Federation
@@ -39,7 +34,6 @@ from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
 from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
-from edgetrain.sdk.reporter import Notes, Reporter, choose_reporter, note_verdict
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import own_files, own_models
@@ -49,17 +43,23 @@ from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, is_default, measure_baselines
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
-from edgetrain.stores.base import read_record
-from edgetrain.stores.current_task import has_fedsgd
-from edgetrain.stores.memory_state_table import MemoryStateTable
-from edgetrain.stores.run_context import StoredContext
-from edgetrain.stores.run_history import read_run_record
-from edgetrain.support.cores import check_cores, limited_to
-from edgetrain.support.p256 import new_key
-from edgetrain.support.random_state import random_state_kept
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.history.rounds import FinishedRound, RunHistory
+from edgetrain.server.reports.baselines import list_lines
+from edgetrain.server.reports.image_files import images_of
+from edgetrain.server.reports.page import report
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.rounds.shared import RoundStores, read_spec
+from edgetrain.server.state.current_task import has_fedsgd
+from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.run import check_run
+from edgetrain.server.validation.run_options import OtherRunOptions
+from edgetrain.server.validation.unused import notes_on_unused
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
-from edgetrain.text.paths import from_home
-from edgetrain.text.printable import shortened
 from localcloud.system import allow_many_files
 
 #: Placeholders for the names that a deployment has.

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.stores.base import StoredObject, Written
-from edgetrain.stores.folder import VERSION, FolderStore, PrivateFolder
-from edgetrain.support.pieces import Body
+from edgetrain.common.pieces import Body
+from edgetrain.storage.base import StoredObject, Written
+from edgetrain.storage.folder import VERSION, FolderStore, PrivateFolder
 
 #: Endings of the records that never become files, because the processes that train do not read them.
 IN_MEMORY: Final = ("/batches.json", "/sealed.json", "/closed.json", "/evaluated.json")

@@ -6,15 +6,15 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import AuditRecord, SitePolicy
 from edgetrain.errors import SiteInvalid
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.documents import Approval
 from edgetrain.sdk.sites.homes import PRIVATE, STATE_FOLDER
 from edgetrain.sdk.sites.log import LOOKED_AT
-from edgetrain.stores.base import ObjectStore
-from edgetrain.support.whole_files import replace_file
+from edgetrain.storage.base import ObjectStore
 
 HASH: Final = re.compile("[0-9a-f]{64}")
 

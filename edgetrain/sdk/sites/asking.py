@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from edgetrain.checks.peers import group_of
+from edgetrain.common.array_types import Int64
 from edgetrain.contracts import (
     MIN_MASKED,
     Masks,
@@ -22,10 +22,10 @@ from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import SiteInvalid, SitesFailed
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.sums.tallies import sum_tallies
-from edgetrain.stores.executions import fresh_run_id
-from edgetrain.stores.fleet.site_work import hand_out, outcomes_of, tallies_in
-from edgetrain.stores.fleet.sites import SiteStore, Wake
-from edgetrain.support.array_types import Int64
+from edgetrain.server.state.fleet.site_work import hand_out, outcomes_of, tallies_in
+from edgetrain.server.state.fleet.sites import SiteStore, Wake
+from edgetrain.server.validation.peers import group_of
+from edgetrain.storage.executions import fresh_run_id
 
 FROM_BOUNDS: Final = (
     "Sites with a privacy budget describe nothing. Write the task from public values, which the owners can tell you: "

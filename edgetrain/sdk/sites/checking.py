@@ -4,6 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from edgetrain.clients.shared.data import check_own_settings, open_owner_folder, read_by_trainer, read_examples
+from edgetrain.clients.shared.rules import check_own_order, check_sizes, check_sums_allowed
+from edgetrain.clients.site.describing import columns_of
+from edgetrain.clients.site.places import OpenData, as_placed
+from edgetrain.clients.site.plain_words import exact_count_words, policy_words, round_size
+from edgetrain.common.cores import cores_of_function, usable_cores
+from edgetrain.common.text.folders import files_below
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.contracts.tunable import describe_tunable
@@ -11,19 +18,12 @@ from edgetrain.datasets.one_client import ClientExamples, make_reader_task
 from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
 from edgetrain.federated.privacy.example_settings import find_task_obstacle
 from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, find_noisy_metric, get_metrics_noise
-from edgetrain.owner.data import check_own_settings, open_owner_folder, read_by_trainer, read_examples
-from edgetrain.owner.rules import check_own_order, check_sizes, check_sums_allowed
-from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.program import TrainerProgram
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.sites.documents import CheckedTask
 from edgetrain.sdk.sites.peer_words import describe_masking, peer_warnings
 from edgetrain.sdk.sites.people import notes_on_people
-from edgetrain.site.describing import columns_of
-from edgetrain.site.places import OpenData, as_placed
-from edgetrain.site.plain_words import exact_count_words, policy_words, round_size
-from edgetrain.support.cores import cores_of_function, usable_cores
 from edgetrain.tasks.files.trainer_file import code_of
-from edgetrain.text.folders import files_below
 
 COUNTED_LATER: Final = (
     "The data were not read: the task's ClientApp loads them when it trains. min_examples and min_group are compared with the numbers "

@@ -8,12 +8,12 @@ from typing import Any, Final
 
 from botocore.exceptions import ClientError
 
+from edgetrain.clients.site.mirror import COPIES, data_objects
 from edgetrain.contracts import SitePolicy, TaskPolicy
 from edgetrain.errors import DataFileInvalid
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.site.mirror import COPIES, data_objects
-from edgetrain.stores.failures import code_of, translated
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.storage.failures import code_of, translated
+from edgetrain.storage.s3 import S3ObjectStore
 
 #: The objects of each task at which `site new` looks. `site check` looks at all.
 SAMPLE: Final = 100

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from edgetrain.device.terms import Terms
+from edgetrain.clients.device.terms import Terms
+from edgetrain.clients.site.policy_file import read_policy
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import SiteInvalid
 from edgetrain.sdk.sites.homes import PRIVATE, Server
-from edgetrain.site.policy_file import read_policy
-from edgetrain.text.paths import from_home
 
 
 def read_device_terms(file: Path, task: str, *, no_metrics: bool = False) -> Terms:

@@ -6,12 +6,12 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final, Protocol
 
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.places import OpenData, in_folders
 from edgetrain.contracts import Asked, SitePolicy, SiteStep
-from edgetrain.device.http import UrllibHttp
-from edgetrain.site.courier import Courier
-from edgetrain.site.places import OpenData, in_folders
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.folder import DurableFolder
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.folder import DurableFolder
 
 #: Beside a server's policy: its key, its work in progress and its audit log.
 STATE_FOLDER: Final = ".edgetrain-site"

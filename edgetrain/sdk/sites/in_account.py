@@ -10,21 +10,21 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from edgetrain.clients.device.identity import is_on_this_machine
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.handing_over import find_output
+from edgetrain.clients.site.places import OpenData, Remedies, explained, in_buckets
 from edgetrain.contracts import Asked, SiteNotes, SitePolicy, SiteStep, TaskPolicy
 from edgetrain.deployment.naming import SITE_OUTPUT_PREFIX, SITE_STACK, prefix_of
-from edgetrain.device.identity import is_on_this_machine
 from edgetrain.errors import DataFileInvalid, NotDeployed, SiteInvalid, TransientError
-from edgetrain.owner import layout
-from edgetrain.owner.handing_over import find_output
 from edgetrain.sdk.cloud.clouds import endpoint_of_environment, find_connection, poll_interval
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import stack_outputs
 from edgetrain.sdk.sites.data_keys import check_keys
-from edgetrain.site.places import OpenData, Remedies, explained, in_buckets
-from edgetrain.stores.base import ObjectStore, read_record
-from edgetrain.stores.causes import failure_of
-from edgetrain.stores.executions import StepFunctionsExecutions
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.server.state.causes import failure_of
+from edgetrain.storage.base import ObjectStore, read_record
+from edgetrain.storage.executions import StepFunctionsExecutions
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 class InAccount:

@@ -5,6 +5,8 @@ from datetime import datetime
 from pathlib import Path
 
 from edgetrain import keys
+from edgetrain.clients.site.policy_file import check_epsilon
+from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Invitation, InvitedTask
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.cloud.connection import Connection
@@ -12,15 +14,13 @@ from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.tasks.task_files import build_without_import
-from edgetrain.site.policy_file import check_epsilon
-from edgetrain.stores.fleet.enrolling import Invitations, check_invitation, task_for_sites
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.mask_keeper import DeployedKeeper
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.state.fleet.enrolling import Invitations, check_invitation, task_for_sites
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.mask_keeper import DeployedKeeper
+from edgetrain.storage.rows import TableRows
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.registry import read_task_name
-from edgetrain.text.paths import from_home
 
 
 def site_store(session: Session) -> SiteStore:

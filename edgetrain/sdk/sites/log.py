@@ -2,13 +2,13 @@
 
 import itertools
 
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.contracts import AuditedWork, AuditRecord, SiteNotes, SitePolicy, TaskSpec
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.documents import LogEntry, SiteLogDocument
-from edgetrain.stores.base import ObjectStore, find_record
+from edgetrain.storage.base import ObjectStore, find_record
 
 #: Records in which a task's newest program is looked for.
 LOOKED_AT = 200

@@ -10,17 +10,17 @@ from typing import Literal
 
 from botocore.exceptions import BotoCoreError, ClientError
 
+from edgetrain.clients.device.identity import check_api_url
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
+from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
+from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Invitation, SitePolicy
-from edgetrain.device.identity import check_api_url
 from edgetrain.errors import EdgetrainError, SiteInvalid
-from edgetrain.owner.data import read_examples
 from edgetrain.sdk.sites.checking import suggest_size
 from edgetrain.sdk.sites.data_keys import SAMPLE, as_setting, find_kms_keys
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.in_account import InAccount
-from edgetrain.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
-from edgetrain.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
-from edgetrain.text.paths import from_home
 
 
 def write_first_policy(

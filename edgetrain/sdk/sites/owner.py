@@ -6,13 +6,18 @@ from pathlib import Path
 from typing import Literal
 
 from edgetrain import keys
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.site import membership
+from edgetrain.clients.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
+from edgetrain.common.cores import check_cores
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import AuditRecord, Invitation, SitePolicy, SiteStep, TaskSpec
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.cloud.clouds import choose_data_dir
-from edgetrain.sdk.reporter import Reporter, choose_reporter
 from edgetrain.sdk.sites.approvals import (
     ShownPrograms,
     check_seen,
@@ -26,11 +31,6 @@ from edgetrain.sdk.sites.in_account import InAccount
 from edgetrain.sdk.sites.log import newest_programs, read_log
 from edgetrain.sdk.sites.new_policy import write_first_policy
 from edgetrain.sdk.sites.pinning import set_peer
-from edgetrain.site import membership
-from edgetrain.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
-from edgetrain.support.cores import check_cores
-from edgetrain.support.whole_files import replace_file
-from edgetrain.text.paths import from_home
 
 
 class Site:
@@ -61,7 +61,7 @@ class Site:
             SiteInvalid: `code` is not a task's trainer, or is not allowed.
             DataFileInvalid: The data cannot be read, have a key that `data_key` lacks, do not fit a task, or are too few for the policy.
         """
-        from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
+        from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
         from edgetrain.sdk.sites.checking import check_task, find_core_limit, read_allowed_code
 
         (programs, specs), invitation = self._programs(), self._invitation()

@@ -8,19 +8,19 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.clients.shared.data import format_as_setting, open_owner_folder
+from edgetrain.clients.shared.drawing import get_min_batch_size
+from edgetrain.clients.site import identifiers
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SitePolicy, TaskPolicy, TaskSpec
+from edgetrain.datasets.holdout.train_test_split import identify_examples
 from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.train_test_split import identify_examples
-from edgetrain.owner.data import format_as_setting, open_owner_folder
-from edgetrain.owner.drawing import get_min_batch_size
-from edgetrain.runtime.own_data import OwnData, as_array
-from edgetrain.site import identifiers
-from edgetrain.tables.cells import distinct, read_cell_text
-from edgetrain.tables.labels import USUAL
-from edgetrain.tables.persons import number_persons, with_persons
-from edgetrain.tables.table import Table
-from edgetrain.text.remarks import Remarks
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.persons import number_persons, with_persons
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.runtime.own_data import OwnData, as_array
 
 #: A column of ids has more different values than this. With fewer it may name wards or doctors.
 FEW_IDS: Final = 10

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.clients.site.policy_file import policy_of, read_policy
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import SitePolicy
 from edgetrain.errors import SiteInvalid
-from edgetrain.site.policy_file import policy_of, read_policy
-from edgetrain.support.whole_files import replace_file
-from edgetrain.text.decoding import decode
 
 HEADING: Final = (
     "# This site works only together with exactly these peers, and masks against them (`edgetrain site peers`)."

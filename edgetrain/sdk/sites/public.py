@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     from edgetrain.contracts import Description, Invitation, SiteRow
     from edgetrain.sdk.session import Session
     from edgetrain.sdk.sites.documents import SitesDocument
-    from edgetrain.stores.fleet.devices import DeviceStore
-    from edgetrain.stores.fleet.sites import SiteStore
-    from edgetrain.stores.waiting import WaitingTasks
+    from edgetrain.server.state.fleet.devices import DeviceStore
+    from edgetrain.server.state.fleet.sites import SiteStore
+    from edgetrain.server.state.waiting import WaitingTasks
     from edgetrain.tasks.base import Task
 
 
@@ -90,7 +90,7 @@ class Sites:
             SiteInvalid: No site and no unused invitation has this name.
         """
         from edgetrain.sdk.fleet.publisher import connect_publisher
-        from edgetrain.stores.fleet.removals import revoke_site
+        from edgetrain.server.state.fleet.removals import revoke_site
 
         try:
             found = self._find(name)
@@ -109,7 +109,7 @@ class Sites:
         Raises:
             SiteInvalid: No site has this name.
         """
-        from edgetrain.stores.fleet.suspensions import suspend_site
+        from edgetrain.server.state.fleet.suspensions import suspend_site
 
         suspend_site(*self._find(name), datetime.now(UTC).isoformat(timespec="seconds"))
 
@@ -119,14 +119,14 @@ class Sites:
         Raises:
             SiteInvalid: No site has this name.
         """
-        from edgetrain.stores.fleet.suspensions import suspend_site
+        from edgetrain.server.state.fleet.suspensions import suspend_site
 
         suspend_site(*self._find(name), None)
 
     def _find(self, name: str) -> "tuple[SiteStore, DeviceStore, WaitingTasks, SiteRow]":
         from edgetrain.sdk.fleet.publisher import connect_publisher
         from edgetrain.sdk.sites.inviting import site_store
-        from edgetrain.stores.waiting import StepFunctionsTasks
+        from edgetrain.server.state.waiting import StepFunctionsTasks
 
         store = site_store(self._session)
         row = next((row for row in store.sites() if row.name == name), None)
@@ -149,11 +149,11 @@ class Sites:
             SiteInvalid: A site has not joined for the task, is suspended, or has other peers than these sites.
             SitesFailed: A site has refused, or has not answered.
         """
-        from edgetrain.datasets.tabular.descriptions import describe
+        from edgetrain.datasets.tables.descriptions import describe
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.sdk.sites.asking import Questions, choose_sites
         from edgetrain.sdk.sites.inviting import find_keeper, name_to_be, site_store
-        from edgetrain.stores.fleet.sites import region_of, waking
+        from edgetrain.server.state.fleet.sites import region_of, waking
 
         session, name = self._session, name_to_be(format_task_argument(task))
         store, connection = site_store(session), session.connection
@@ -235,8 +235,8 @@ class Sites:
         Raises:
             UsageError: The task exists, or the values do not describe the labels and at least one input.
         """
-        from edgetrain.inputs.tables.propose import source_from_bounds
-        from edgetrain.sdk.data.options import DataOptions
+        from edgetrain.datasets.options import DataOptions
+        from edgetrain.datasets.tables.propose import source_from_bounds
         from edgetrain.sdk.session import format_task_argument
         from edgetrain.sdk.sites.tasks import choose_task_file
         from edgetrain.tasks.files.new_task import note_hidden_module, write_new

@@ -4,22 +4,22 @@ import itertools
 from collections.abc import Callable
 from pathlib import Path
 
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.starting import alone
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.site import membership
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.serving import keep_working, work_once
+from edgetrain.clients.site.worker import Worker
+from edgetrain.common.cores import cores_in_words, limited_to
 from edgetrain.contracts import SitePolicy
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.starting import alone
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.sites.documents import LogEntry
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.log import read_entry
 from edgetrain.sdk.sites.pinning import follow_peers
-from edgetrain.site import membership
-from edgetrain.site.courier import Courier
-from edgetrain.site.serving import keep_working, work_once
-from edgetrain.site.worker import Worker
-from edgetrain.support.cores import cores_in_words, limited_to
 
 
 def serve(

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from edgetrain.contracts import Description
-from edgetrain.datasets.tabular.descriptions import propose_task_source
-from edgetrain.datasets.tabular.survey import Learned
+from edgetrain.datasets.tables.descriptions import propose_task_source
+from edgetrain.datasets.tables.survey import Learned
 from edgetrain.errors import UsageError
 from edgetrain.tasks.files.new_task import write_new
 from edgetrain.tasks.registry import choose_new_task_file

@@ -5,15 +5,15 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.deployment.places import project_dir
-from edgetrain.detection.model_choice import PRETRAINED, WITHOUT_IMAGES
+from edgetrain.common.application.places import project_dir
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.public_values import parse_classes
 from edgetrain.errors import TaskChanged, UsageError
+from edgetrain.models.detection.model_choice import PRETRAINED, WITHOUT_IMAGES
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.public_values import parse_classes
 from edgetrain.sdk.documents import BuildDocument
 from edgetrain.sdk.tasks.changes import task_in_use, upload_build
-from edgetrain.stores.current_task import find_index
+from edgetrain.server.state.current_task import find_index
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files.memory import forget

@@ -4,18 +4,18 @@ from collections.abc import Callable
 from pathlib import Path
 
 from edgetrain import keys
-from edgetrain.checks.data_and_program import check_belong, import_command
+from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
-from edgetrain.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import model_in_use
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
-from edgetrain.stores.base import ObjectStore, read_record
-from edgetrain.stores.current_task import file_of, find_index, find_job_archive, read_index, read_program
+from edgetrain.server.state.current_task import file_of, find_index, find_job_archive, read_index, read_program
+from edgetrain.server.validation.data_and_program import check_belong, import_command
+from edgetrain.storage.base import ObjectStore, read_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
-from edgetrain.text.python_sources import digest_of, read_sources
 
 
 def update_program(

@@ -8,21 +8,21 @@ from difflib import SequenceMatcher
 from pathlib import Path
 from typing import Any, Final
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.options import list_texts
+from edgetrain.common.text.classes import OTHER_CLASSES
+from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
+from edgetrain.datasets.kinds import load_source_module
+from edgetrain.datasets.options import DataOptions, detect_format, format_options
+from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
-from edgetrain.inputs.training import load_source_module
-from edgetrain.sdk.data.options import DataOptions, detect_format, format_options
-from edgetrain.sdk.data.sources import has_public_values, open_named_data
-from edgetrain.sdk.tasks.editing import TaskFile
-from edgetrain.support.array_types import Array
-from edgetrain.support.options import list_texts
-from edgetrain.tables.examples import SKIPPED_COLUMN
-from edgetrain.tables.values import UNKNOWN_CATEGORIES
+from edgetrain.inputs.tables.examples import SKIPPED_COLUMN
+from edgetrain.inputs.tables.values import UNKNOWN_CATEGORIES
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import file_of_task
 from edgetrain.tasks.registry import find_file_in_current_folder, task_names
-from edgetrain.text.classes import OTHER_CLASSES
 
 #: More new names than these are counted instead of listed: they are hardly classes or categories.
 MAX_LISTED: Final = 100

@@ -3,21 +3,21 @@
 from collections.abc import Callable, Mapping
 
 from edgetrain import keys
+from edgetrain.common.array_types import Float32
+from edgetrain.common.quiet import quiet
+from edgetrain.common.random_state import random_state_kept
 from edgetrain.contracts import DataIndex, TensorSpec
 from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.arrays import as_float32
+from edgetrain.models.runtime.trainers.arrays import as_float32
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.tasks.changes import task_in_use
-from edgetrain.stores.current_task import file_of, find_index, read_program
-from edgetrain.support.array_types import Float32
-from edgetrain.support.random_state import random_state_kept
+from edgetrain.server.state.current_task import file_of, find_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.files.trainer_file import TrainerTask
-from edgetrain.tasks.silence import quiet
 
 
 def store_seeded_weights(federation: Federation, name: str, task: Callable[[], Task], seed: int) -> None:

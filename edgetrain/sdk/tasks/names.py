@@ -2,8 +2,8 @@
 
 from edgetrain import keys
 from edgetrain.errors import TaskNotFound
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.trained_tasks import trained_tasks
+from edgetrain.server.state.trained_tasks import trained_tasks
+from edgetrain.storage.base import ObjectStore
 from edgetrain.tasks.builtin.objects import TASK as OBJECTS
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.registry import task_names

@@ -8,9 +8,9 @@ from edgetrain.contracts import DataIndex, FileEntry, PrivacyBudget, ProgramPoin
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.privacy.budgets import charge_program
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.base import ObjectStore, find_record
-from edgetrain.stores.privacy_budgets import charged_devices, running_runs
-from edgetrain.stores.trainer_files import store_files
+from edgetrain.server.state.privacy_budgets import charged_devices, running_runs
+from edgetrain.server.state.trainer_files import store_files
+from edgetrain.storage.base import ObjectStore, find_record
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost

@@ -5,17 +5,17 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from edgetrain.common.options import flag
+from edgetrain.common.reporter import SILENT, Reporter
+from edgetrain.datasets.formats import check_kind_options
+from edgetrain.datasets.kinds import Proposal, TaskRequest, load_propose_module
+from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.errors import UsageError
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
-from edgetrain.inputs.training import Proposal, TaskRequest, load_propose_module
-from edgetrain.sdk.data.formats import check_kind_options
-from edgetrain.sdk.data.options import DataOptions, detect_format
-from edgetrain.sdk.reporter import SILENT, Reporter
-from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
-    from edgetrain.datasets.tabular.public_columns import PublicValues
+    from edgetrain.datasets.tables.public_columns import PublicValues
     from edgetrain.tasks.base import Task
 
 
@@ -38,10 +38,10 @@ def open_or_generate_task(
         DataFileInvalid: the data cannot be read.
     """
     from edgetrain.contracts.learners import Trees
+    from edgetrain.datasets.from_options import find_public_files, open_named_data, parse_table_options
     from edgetrain.datasets.proposals import public_task_source
-    from edgetrain.datasets.tabular.contradictions import compare_notation
-    from edgetrain.sdk.data.public_values import parse_classes, parse_public_values
-    from edgetrain.sdk.data.sources import find_public_files, open_named_data, parse_table_options
+    from edgetrain.datasets.public_values import parse_classes, parse_public_values
+    from edgetrain.datasets.tables.contradictions import compare_notation
     from edgetrain.sdk.tasks.growth_advice import TaskData
     from edgetrain.tasks.files.new_task import note_hidden_module
     from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
@@ -107,7 +107,7 @@ def propose_without_data(
     Raises:
         UsageError: there is no such kind, or the options do not describe a task.
     """
-    from edgetrain.sdk.data.public_values import parse_classes
+    from edgetrain.datasets.public_values import parse_classes
 
     kinds = {kind.name: kind for kind in KINDS if kind.proposes}
     if (kind := kinds.get(kind_name)) is None:

@@ -21,7 +21,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     """
     from edgetrain import keys
     from edgetrain.sdk.tasks.changes import update_program
-    from edgetrain.stores.current_task import has_trainer
+    from edgetrain.server.state.current_task import has_trainer
     from edgetrain.tasks.registry import find_external_task
 
     typed, run_input = wanted.task, wanted.input
@@ -63,7 +63,7 @@ def build_without_import(
     from edgetrain.sdk.data.importing import model_in_use
     from edgetrain.sdk.tasks.changes import task_in_use, update_program, upload_build
     from edgetrain.sdk.tasks.programs import current_program
-    from edgetrain.stores.current_task import find_index
+    from edgetrain.server.state.current_task import find_index
     from edgetrain.tasks.compiler.building import load_or_build
     from edgetrain.tasks.registry import find_external_task, find_file_in_current_folder, get_task_lazily, task_names
 
@@ -98,10 +98,10 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
         UsageError: the task's file was never uploaded, or has a trainer.
         EdgetrainError: see `edgetrain.sdk.tasks.changes.update_program`.
     """
-    from edgetrain.checks.learners import refuse_central_training
     from edgetrain.contracts.trainers import without_central
     from edgetrain.sdk.tasks.changes import update_program
-    from edgetrain.stores.current_task import find_job_archive, has_trainer, read_index, read_program
+    from edgetrain.server.state.current_task import find_job_archive, has_trainer, read_index, read_program
+    from edgetrain.server.validation.learners import refuse_central_training
     from edgetrain.tasks.registry import find_external_task, task_names
 
     task = find_external_task(typed, note)

@@ -9,29 +9,29 @@ from difflib import unified_diff
 from pathlib import Path
 from typing import Any
 
+from edgetrain.common.options import flag, list_texts
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.whole_files import replace_file
+from edgetrain.datasets.formats import find_format
+from edgetrain.datasets.from_options import has_public_values
 from edgetrain.datasets.growth import Growth
-from edgetrain.datasets.tabular.public_columns import list_public_columns
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.public_values import list_text_columns, parse_classes, parse_public_values
+from edgetrain.datasets.tables.public_columns import list_public_columns
+from edgetrain.datasets.task_editing import TaskFile, count_outputs
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
+from edgetrain.inputs.tables.columns import Category, Column, Text
+from edgetrain.inputs.tables.survey import REMEMBERED, explain_left_out
 from edgetrain.sdk.arguments import Given, list_frames, resolve_options
-from edgetrain.sdk.data.formats import find_format
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.public_values import list_text_columns, parse_classes, parse_public_values
-from edgetrain.sdk.data.sources import has_public_values
 from edgetrain.sdk.documents import TaskUpdateDocument
-from edgetrain.sdk.reporter import Reporter, choose_reporter
 from edgetrain.sdk.session import format_task_argument
-from edgetrain.sdk.tasks.editing import TaskFile, count_outputs
 from edgetrain.sdk.tasks.growth_advice import TaskData, describe_edits, describe_growth
 from edgetrain.sdk.tasks.proposals import check_learned
-from edgetrain.support.options import flag, list_texts
-from edgetrain.support.random_state import random_state_kept
-from edgetrain.support.whole_files import replace_file
-from edgetrain.tables.columns import Category, Column, Text
-from edgetrain.tables.survey import REMEMBERED, explain_left_out
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import task_of_file
 from edgetrain.tasks.registry import get_task_lazily
-from edgetrain.text.names import listed, plain
 
 
 def update_task(

@@ -19,7 +19,7 @@ from edgetrain.contracts.scopes import OPERATORS, written
 from edgetrain.errors import NotDeployed, UsageError, UserExists, UserNotFound
 from edgetrain.sdk.users.documents import InvitedDocument, MachineDocument, PersonDocument, UsersDocument
 from edgetrain.sdk.users.sign_in import MACHINE_FLOW, Machine, SignIn
-from edgetrain.stores.failures import code_of
+from edgetrain.storage.failures import code_of
 
 if TYPE_CHECKING:
     from mypy_boto3_cognito_idp.type_defs import UserTypeTypeDef

@@ -3,7 +3,7 @@
 from edgetrain import limits
 from edgetrain.contracts.changes import Change, ChangesDocument
 from edgetrain.errors import UsageError
-from edgetrain.stores.changes import ChangeStore
+from edgetrain.server.state.changes import ChangeStore
 
 
 def read_changes(store: ChangeStore, last: int | None) -> ChangesDocument:

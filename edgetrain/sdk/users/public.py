@@ -106,8 +106,8 @@ class Users:
             UsageError: `last` is not a positive whole number.
         """
         from edgetrain.sdk.users.changes import read_changes
-        from edgetrain.stores.changes import ChangeStore
-        from edgetrain.stores.rows import TableRows
+        from edgetrain.server.state.changes import ChangeStore
+        from edgetrain.storage.rows import TableRows
 
         session = self._session
         rows = TableRows(session.connection.client("dynamodb"), session.federation.outputs.ledger_table)

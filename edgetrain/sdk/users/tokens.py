@@ -7,11 +7,11 @@ from base64 import b64encode
 from typing import Any, Final
 from urllib.parse import urlencode
 
+from edgetrain.common.proxies import urlopen
 from edgetrain.errors import SignInFailed, SignInUnavailable
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.users.accounts import require_machine
 from edgetrain.sdk.users.sign_in import Machine, connect_sign_in
-from edgetrain.support.proxies import urlopen
 
 ENDPOINT: Final = "/oauth2/token"
 SECONDS: Final = 10

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, MetricName, Schedule, TensorSpec
-from edgetrain.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
 from edgetrain.errors import UsageError
+from edgetrain.models.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
 from edgetrain.tasks.base import Examples, Task
 
 if TYPE_CHECKING:

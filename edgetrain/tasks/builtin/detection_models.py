@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.detection.model_choice import DINOV2, LARGE, PRETRAINED
+from edgetrain.models.detection.model_choice import DINOV2, LARGE, PRETRAINED
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import SMALL, Detection
 from edgetrain.tasks.builtin.dinov2_photographs import Dinov2Detection
@@ -26,7 +26,7 @@ class _AllModels(Detection):
     def model_for(self, *, is_generated: bool) -> str:
         """Return the small network for generated scenes, whose digits must not be mirrored, and otherwise the pretrained one.
 
-        Pictures with boxes may choose the large one in its place (`edgetrain.detection.model_choice`).
+        Pictures with boxes may choose the large one in its place (`edgetrain.models.detection.model_choice`).
         """
         return SMALL if is_generated else PRETRAINED
 

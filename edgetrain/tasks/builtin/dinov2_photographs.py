@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, RunDefaults, TensorSpec, TrainingDefaults
-from edgetrain.detection.model_choice import DINOV2
+from edgetrain.models.detection.model_choice import DINOV2
 from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.builtin.large_photographs import convolve, predict_cells
-from edgetrain.tasks.rounding import round_features
+from edgetrain.tasks.pretrained.rounding import round_features
 
 if TYPE_CHECKING:
     import keras
@@ -51,7 +51,7 @@ class Dinov2Detection(Detection):
     def _build_network(self) -> "keras.Model":
         from keras import Model, layers
 
-        from edgetrain.tasks import mobilenet
+        from edgetrain.tasks.pretrained import mobilenet
 
         image = layers.Input(self.x.shape)
         enlarged = layers.Resizing(MOBILENET_SIDE, MOBILENET_SIDE, name="enlarged")(image)

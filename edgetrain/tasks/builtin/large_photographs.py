@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, RunDefaults, TensorSpec, TrainingDefaults
-from edgetrain.detection.centres import BOX_NUMBERS
-from edgetrain.detection.model_choice import LARGE
+from edgetrain.models.detection.centres import BOX_NUMBERS
+from edgetrain.models.detection.model_choice import LARGE
 from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin.detection import Detection
 

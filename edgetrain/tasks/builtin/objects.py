@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.archives import pack
 from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, SsdAnchors, SsdDecoder
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import PackageMissing
-from edgetrain.support.archives import pack
-from edgetrain.tasks.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
 
 TASK: Final = PRETRAINED_TASK
 PACKAGE: Final = "@mediapipe/objectron"
@@ -99,8 +99,8 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
     if package is None and folder and Path(folder, keys.DETECTOR_FILE).is_file():  # in a training job
         return {file.name: file.read_bytes() for file in Path(folder).iterdir() if file.is_file()}
     # Imported late: the training image has this module, but no application.
-    from edgetrain.deployment.files import bundled_file
-    from edgetrain.deployment.npm import npm_package
+    from edgetrain.common.application.files import bundled_file
+    from edgetrain.common.application.npm import npm_package
 
     package = package or npm_package(PACKAGE)
     assets = _assets(package)

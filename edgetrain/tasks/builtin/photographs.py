@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, RunDefaults, Schedule, TensorSpec, TrainingDefaults
-from edgetrain.detection.model_choice import PRETRAINED
+from edgetrain.models.detection.model_choice import PRETRAINED
 from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin.detection import Detection, answer_layer
 

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.characters import Alphabet
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.builtin.plays import lines_of_role
-from edgetrain.text.characters import Alphabet
 
 if TYPE_CHECKING:
     import keras

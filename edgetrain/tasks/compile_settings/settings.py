@@ -6,7 +6,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from edgetrain.checks.sentences import sentence_of
+from edgetrain.common.text.validation_errors import sentence_of
 from edgetrain.contracts import ClientSettings, Kind
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import COMPILE, Task

@@ -8,16 +8,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from edgetrain import keys
+from edgetrain.common.installation import OF_TASKS, check_versions, install_command
+from edgetrain.common.phases import BUILDING, CHECKING, CONVERTING, FREEZING, IMPORTING, phase, shown
+from edgetrain.common.quiet import quiet
+from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import Contract, TaskSpec
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.trainers import remark_on_statistics
-from edgetrain.detection.centres import detector_of
 from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.named_files import remarks_on_files
-from edgetrain.support.installation import OF_TASKS, check_versions, install_command
-from edgetrain.support.user_cache import cache_folder
-from edgetrain.tasks.backbone_table import BACKBONES, find_backbones
+from edgetrain.models.detection.centres import detector_of
+from edgetrain.models.runtime.trainers.named_files import remarks_on_files
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import OURS, models_of
 from edgetrain.tasks.compiler.built_programs import (
@@ -37,8 +38,7 @@ from edgetrain.tasks.files.plain_values import text_of
 from edgetrain.tasks.files.recording import has_keras
 from edgetrain.tasks.files.stand_ins import attributes_of, changes_of, known_file, real_task, with_attributes
 from edgetrain.tasks.files.trainer_file import TrainerTask
-from edgetrain.tasks.phases import BUILDING, CHECKING, CONVERTING, FREEZING, IMPORTING, phase, shown
-from edgetrain.tasks.silence import quiet
+from edgetrain.tasks.pretrained.table import BACKBONES, find_backbones
 
 if TYPE_CHECKING:
     from edgetrain.tasks.compiler.preparing import Prepared

@@ -12,17 +12,17 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain import keys
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.files import CHECKOUT
+from edgetrain.common.application.sources import read_files
+from edgetrain.common.delivery import NO_FILES, Delivery
+from edgetrain.common.text.python_sources import digest_of, read_sources
+from edgetrain.common.whole_files import create_folder, write_files
 from edgetrain.contracts import INPUT_NAMES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
-from edgetrain.deployment import artifacts
-from edgetrain.deployment.files import CHECKOUT
-from edgetrain.deployment.sources import read_files
 from edgetrain.errors import DataFileInvalid
-from edgetrain.prediction.raw_inputs import add_column_names, make_from_arrays_entry
-from edgetrain.support.delivery import NO_FILES, Delivery
-from edgetrain.support.whole_files import create_folder, write_files
+from edgetrain.models.inference.raw_inputs import add_column_names, make_from_arrays_entry
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
-from edgetrain.text.python_sources import digest_of, read_sources
 
 #: Hex digits of the SHA-256 that is used as a program's id.
 ID_DIGITS: Final = 32

@@ -10,11 +10,11 @@ import keras
 import numpy as np
 import tensorflow as tf
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.errors import EdgetrainError, ProgramInvalid, TaskInvalid
-from edgetrain.runtime.engines import engine_of
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.support.array_types import Array
+from edgetrain.models.runtime.engines import engine_of
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.compiler.differentiating.added_losses import summing
 from edgetrain.tasks.compiler.differentiating.noise import CONSTANT

@@ -7,9 +7,9 @@ import keras
 import tensorflow as tf
 
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.detection.centres import BOX_NUMBERS
-from edgetrain.runtime import signatures
-from edgetrain.runtime.metrics.task_metrics import is_single_logit
+from edgetrain.models.detection.centres import BOX_NUMBERS
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.compiler.converting import Signature, program_of, stored_program_of
 from edgetrain.tasks.compiler.differentiating.learning import mean_of
 from edgetrain.tasks.compiler.differentiating.loops import with_loops

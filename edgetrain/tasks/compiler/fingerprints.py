@@ -7,7 +7,7 @@ import numpy as np
 import tensorflow as tf
 
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.runtime.signatures import batched
+from edgetrain.models.runtime.signatures import batched
 from edgetrain.tasks.compiler.differentiating.settings import for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 

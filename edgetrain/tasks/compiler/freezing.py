@@ -12,7 +12,7 @@ import tensorflow as tf
 from keras import layers
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CENTRE
+from edgetrain.models.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CENTRE
 from edgetrain.tasks.compiler.converting import frozen_program_of, stored_frozen_program_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.exporting import slow_because
@@ -51,7 +51,7 @@ class Frozen:
 def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
     """Freeze a model. Its output is the same as in Keras; a classifier also returns its `logits` [1, ..., classes].
 
-    A detector returns the result of `edgetrain.detection.centres.read_answer`.
+    A detector returns the result of `edgetrain.models.detection.centres.read_answer`.
 
     `apart` keeps each weight in a separate constant, at the cost of a few cheap operators. It is for models in which every layer has a fast
     form;

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from edgetrain import keys
 from edgetrain.contracts.tasks import FrozenCost
-from edgetrain.runtime.signatures import INFER_FEATURES
+from edgetrain.models.runtime.signatures import INFER_FEATURES
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 
 #: With fewer multiply-adds for an example, a function computes the features of a client's most images in a few minutes.

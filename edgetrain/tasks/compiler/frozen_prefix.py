@@ -15,10 +15,10 @@ from keras import Input, KerasTensor, Model, Sequential, layers, tree
 from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.tasks import ROUNDED_FEATURES
 from edgetrain.errors import TaskInvalid
-from edgetrain.tasks import rounding
 from edgetrain.tasks.compiler.modes import fixed_modes
 from edgetrain.tasks.compiler.variables import NAMES, program_variables
 from edgetrain.tasks.keras_internals import Functional, get_keras_mask, run_graph
+from edgetrain.tasks.pretrained import rounding
 
 FEATURES: Final = "features"
 #: Maximum size of an example's features relative to the example: a host stores those of all examples.

@@ -8,8 +8,8 @@ import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.contracts.tasks import INPUT_KIND, TaskSpec
-from edgetrain.tasks.backbone_table import has_later_backbone
-from edgetrain.tasks.kernel_grids import MIN_BYTES, fits_half, split_into_levels
+from edgetrain.tasks.pretrained.kernel_grids import MIN_BYTES, fits_half, split_into_levels
+from edgetrain.tasks.pretrained.table import has_later_backbone
 
 CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DEPTHWISE_CONV_2D)
 #: Dense layers and attention become products of matrices, and in a frozen model so do some convolutions.

@@ -13,9 +13,9 @@ import keras
 import tensorflow as tf
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import TaskInvalid
-from edgetrain.runtime.metrics.task_metrics import is_single_logit
+from edgetrain.models.detection.centres import BOX_NUMBERS
+from edgetrain.models.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compile_settings.outputs import one_hot
 from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES

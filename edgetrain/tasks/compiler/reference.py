@@ -14,8 +14,8 @@ import numpy as np
 import tensorflow as tf
 from keras import tree
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
-from edgetrain.support.array_types import Array
 from edgetrain.tasks.compile_settings.losses import CompiledLoss
 from edgetrain.tasks.compiler.differentiating.noise import constant_noise
 from edgetrain.tasks.compiler.examples import centred_uniform

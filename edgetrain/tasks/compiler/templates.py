@@ -15,9 +15,9 @@ from ai_edge_litert.interpreter import Interpreter
 from ai_edge_litert.schema_py_generated import Model
 
 from edgetrain.contracts import FrozenWeight, TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS, LOGITS, NO_CENTRE
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import fill_template
+from edgetrain.models.detection.centres import BOX_NUMBERS, LOGITS, NO_CENTRE
 from edgetrain.tasks.compiler.checking import compare
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.normalizing import fused_layers

@@ -11,7 +11,7 @@ import flatbuffers
 import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 
 #: The file moves by a multiple of this many bytes, so that its constants stay aligned.
 ALIGNMENT: Final = 16

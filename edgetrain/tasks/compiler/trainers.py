@@ -7,9 +7,9 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.arrays import as_float32, is_statistic
-from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
-from edgetrain.runtime.trainers.nameless import likely_statistics
+from edgetrain.models.runtime.trainers.arrays import as_float32, is_statistic
+from edgetrain.models.runtime.trainers.frozen_weights import FrozenWeights
+from edgetrain.models.runtime.trainers.nameless import likely_statistics
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.trainer_file import TRAINER, TrainerTask

@@ -7,8 +7,8 @@ from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 from typing import Final
 
-from edgetrain.support.module_finders import TaskFinder
-from edgetrain.text.python_sources import file_of_module
+from edgetrain.common.module_finders import TaskFinder
+from edgetrain.common.text.python_sources import file_of_module
 
 
 def make_importable(folder: Path, modules: Collection[str]) -> None:

@@ -5,15 +5,15 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from edgetrain.support.archives import pack, unpack
-from edgetrain.tasks.backbone_table import BACKBONES, MARK, MOBILENET
+from edgetrain.common.archives import pack, unpack
+from edgetrain.common.quiet import quiet
+from edgetrain.common.text.python_sources import content_of, files_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.files.loading import IN_MEMORY, file_of_task
-from edgetrain.tasks.hub import FOLDER_VARIABLE
-from edgetrain.tasks.silence import quiet
-from edgetrain.text.python_sources import content_of, files_of
+from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.table import BACKBONES, MARK, MOBILENET
 
 #: Its folders, and the file that names the task's own file among the sources.
 SOURCES: Final = "sources"
@@ -62,7 +62,7 @@ def _saved_model(task: Task) -> dict[str, bytes]:
 
     from edgetrain.tasks.compiler.exporting import seeded
     from edgetrain.tasks.compiler.specs import INITIAL_SEED
-    from edgetrain.tasks.half_exports import save_keras_model
+    from edgetrain.tasks.export.half_exports import save_keras_model
     from edgetrain.tasks.keras_internals import layers_within
 
     with quiet(), tempfile.TemporaryDirectory() as folder:

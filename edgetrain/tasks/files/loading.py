@@ -10,6 +10,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
+from edgetrain.common.text.python_sources import content_of, digest_of, read_sources
+from edgetrain.common.text.source_lines import line_of
 from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, ClientSettings, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings, Linear, Trees
 from edgetrain.contracts.tasks import INPUT_KIND
@@ -25,8 +27,6 @@ from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, sho
 from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
 from edgetrain.tasks.files.trees_file import TreesTask, make_trees_task
 from edgetrain.tasks.kinds import complaint_about
-from edgetrain.text.python_sources import content_of, digest_of, read_sources
-from edgetrain.text.source_lines import line_of
 
 GROUP: Final = "edgetrain.tasks"
 ENDING: Final = ".py"

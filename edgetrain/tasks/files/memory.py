@@ -10,12 +10,12 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain.support.user_cache import cache_folder
-from edgetrain.support.whole_files import replace_file
+from edgetrain.common.text.python_sources import file_of_module
+from edgetrain.common.user_cache import cache_folder
+from edgetrain.common.whole_files import replace_file
 from edgetrain.tasks.files.observations import observe
 from edgetrain.tasks.files.plain_values import text_of, value_of
 from edgetrain.tasks.files.recording import Recording, has_keras
-from edgetrain.text.python_sources import file_of_module
 
 #: Below the folder of programs, where no task has this name.
 FOLDER: Final = ".files"

@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, get_args
 
 import numpy as np
 
+from edgetrain.common.installation import OF_TASKS, check_versions, install_command
+from edgetrain.common.phases import BUILDING, IMPORTING, phase
+from edgetrain.common.quiet import quiet
+from edgetrain.common.random_state import random_state_kept
 from edgetrain.contracts import ClientSettings, Kind, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.inputs.base import InputSettings
-from edgetrain.support.installation import OF_TASKS, check_versions, install_command
-from edgetrain.support.random_state import random_state_kept
-from edgetrain.tables import Columns
+from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Examples, ModelShapes, Task
 from edgetrain.tasks.example_identity import hold_out_rows
 from edgetrain.tasks.examples import checked_examples
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
-from edgetrain.tasks.phases import BUILDING, IMPORTING, phase
-from edgetrain.tasks.silence import quiet
 
 if TYPE_CHECKING:
     import keras

@@ -19,7 +19,7 @@ Fact = tuple[str, ...]
 
 #: A larger file is compared by its place on the disk and its times. A smaller one could change twice within one tick of their clock.
 HASHED_BYTES: Final = 64 * 2**20
-#: It changes only what TensorFlow prints, and `edgetrain.tasks.silence` sets it.
+#: It changes only what TensorFlow prints, and `edgetrain.common.quiet` sets it.
 LOG_LEVEL: Final = "TF_CPP_MIN_LOG_LEVEL"
 OURS: Final = Path(edgetrain.__file__).parent
 

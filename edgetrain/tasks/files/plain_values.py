@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.contracts import Contract
-from edgetrain.tables import Category, Columns, Date, Number, Text
+from edgetrain.inputs.tables.columns import Category, Columns, Date, Number, Text
 from edgetrain.tasks.base import ModelShapes
 from edgetrain.tasks.compiler.built_programs import Ids
 

@@ -22,15 +22,19 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.phases import THREAD
 from edgetrain.tasks.files.observations import LOG_LEVEL, Fact, is_installed, observe
 from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
-from edgetrain.tasks.phases import THREAD
 
 #: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory,
 #: and a line of progress for the terminal's settings.
 SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.tasks\.phases)\b")
 #: These only look for a task's sources, whose checksum is compared separately.
-FINDING: Final = ("edgetrain.tasks.files.loading", "edgetrain.tasks.files.beside", "edgetrain.text.python_sources")
+FINDING: Final = (
+    "edgetrain.tasks.files.loading",
+    "edgetrain.tasks.files.beside",
+    "edgetrain.common.text.python_sources",
+)
 #: These draw unseeded numbers only for names.
 OF_KERAS: Final = ("keras", "tensorflow")
 #: Module -> its functions that read the file which is their first argument in C. A dot follows the name of a class.

@@ -11,6 +11,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, NoReturn
 
+from edgetrain.common.phases import shown
+from edgetrain.common.text.python_sources import digest_of, read_sources
 from edgetrain.tasks.base import DEFAULT, Examples, Task, columns_of
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.calls import OURS, models_of
@@ -21,8 +23,6 @@ from edgetrain.tasks.files.model_file import ShortTask
 from edgetrain.tasks.files.plain_values import text_of
 from edgetrain.tasks.files.recording import has_keras
 from edgetrain.tasks.kinds import is_stated
-from edgetrain.tasks.phases import shown
-from edgetrain.text.python_sources import digest_of, read_sources
 
 #: The classes that a stand-in can have, by name.
 BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, ShortTask, Detection)}

@@ -12,25 +12,26 @@ from typing import Any, ClassVar, Final
 from pydantic import ValidationError
 
 from edgetrain import limits
-from edgetrain.checks.sentences import sentence_of
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.python_sources import globals_read
+from edgetrain.common.text.validation_errors import sentence_of
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
 from edgetrain.contracts.predictions import ImageInput
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.contracts.trainers import DP_SGD, PARAMETERS, unread, without_arrays
 from edgetrain.contracts.tunable import OwnValue, Tunable, convert_values
-from edgetrain.detection.centres import OBJECT_NUMBERS
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
-from edgetrain.runtime.trainers.arrays import by_name, named_arrays
-from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
-from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.declarations import read_image_input, read_train_metrics, read_tunable
-from edgetrain.runtime.trainers.frozen_weights import frozen_names
-from edgetrain.runtime.trainers.named_files import remarks_on_own_list
-from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
-from edgetrain.runtime.trainers.reading import read_parameters
-from edgetrain.runtime.trainers.supplied import complete
-from edgetrain.support.array_types import Array
-from edgetrain.tables import Columns
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.models.detection.centres import OBJECT_NUMBERS
+from edgetrain.models.runtime.trainers.arrays import by_name, named_arrays
+from edgetrain.models.runtime.trainers.calls import Misused, blamed, seeded
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.declarations import read_image_input, read_train_metrics, read_tunable
+from edgetrain.models.runtime.trainers.frozen_weights import frozen_names
+from edgetrain.models.runtime.trainers.named_files import remarks_on_own_list
+from edgetrain.models.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
+from edgetrain.models.runtime.trainers.reading import read_parameters
+from edgetrain.models.runtime.trainers.supplied import complete
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
 from edgetrain.tasks.files.trainer_measuring import (
@@ -46,7 +47,6 @@ from edgetrain.tasks.files.trainer_variables import (
     shapes_of,
     statistics_of,
 )
-from edgetrain.text.python_sources import globals_read
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
 #: The same for a file that returns its answers.

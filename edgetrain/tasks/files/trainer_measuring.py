@@ -11,7 +11,7 @@ from typing import Any
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind
 from edgetrain.contracts.metrics import ENDINGS
 from edgetrain.errors import TaskInvalid
-from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
+from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
 from edgetrain.tasks.files.trainer_variables import Mentions
 from edgetrain.tasks.kinds import METRICS_OF_KIND
 

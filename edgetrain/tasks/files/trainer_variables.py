@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, Self
 
+from edgetrain.common.text.python_sources import globals_read, tree_of
 from edgetrain.contracts import TensorSpec, TrainingDefaults
 from edgetrain.errors import TaskInvalid
-from edgetrain.text.python_sources import globals_read, tree_of
 
 #: Variables that only a Keras task's file has -> their types there, and what a trainer does instead.
 OF_KERAS: Final[dict[str, tuple[tuple[type, ...], str]]] = {

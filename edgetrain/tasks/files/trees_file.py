@@ -9,7 +9,7 @@ from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.contracts.learners import Trees, describe_missing_network
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
-from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND
+from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND
 from edgetrain.tasks.files.model_file import MODEL, ShortTask, read_variables
 from edgetrain.tasks.kinds import loss_named
 

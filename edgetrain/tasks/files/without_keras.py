@@ -12,8 +12,9 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.text.python_sources import content_of, read_sources, tree_of
 from edgetrain.keys import is_id
-from edgetrain.runtime.trainers.calls import seeded
+from edgetrain.models.runtime.trainers.calls import seeded
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.calls import load_examples
 from edgetrain.tasks.files.beside import make_importable
@@ -22,7 +23,6 @@ from edgetrain.tasks.files.model_file import KERAS, MODEL, SEED, ShortTask
 from edgetrain.tasks.files.observations import is_installed
 from edgetrain.tasks.files.recording import OF_KERAS
 from edgetrain.tasks.files.stand_ins import changes_of, is_stand_in, known_file, real_task
-from edgetrain.text.python_sources import content_of, read_sources, tree_of
 
 TOPIC: Final = "examples"
 #: In place of a checksum: only the whole file gives the examples.

@@ -6,37 +6,37 @@ from functools import partial
 from typing import Any
 
 from edgetrain import limits
-from edgetrain.api.changes.list_changes import list_changes
-from edgetrain.api.deadline import Deadline
-from edgetrain.api.fleet import change_fleet
-from edgetrain.api.fleet.invite_to_fleet import invite_device, invite_site
-from edgetrain.api.fleet.list_fleet import list_devices, list_sites
-from edgetrain.api.fleet.members import Fleet
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.api.models.list_models import list_models
-from edgetrain.api.models.roll_out_model import roll_back_model, roll_out_model
-from edgetrain.api.models.start_promotion import get_promotion, start_promotion
-from edgetrain.api.monitoring.get_monitoring import get_monitoring, get_version_monitoring
-from edgetrain.api.routes import ROUTES
-from edgetrain.api.runs.get_run_details import RunCosts, get_run_details
-from edgetrain.api.runs.plan_options import get_plan_options
-from edgetrain.api.runs.plan_run import plan_run
-from edgetrain.api.runs.status import Runs
-from edgetrain.api.runs.write_run_report import write_run_report
-from edgetrain.api.trainings.list_trainings import Trainings, list_trainings
 from edgetrain.contracts import DeviceRow, SiteRow, VersionPromotion
-from edgetrain.lambda_entry.route_entry import Route, serve_routes
-from edgetrain.reporting.planning import Platform, estimate
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.stores.changes import ChangeStore
-from edgetrain.stores.fleet.enrolling import Invitations
-from edgetrain.stores.fleet.reachable import lack_of_devices
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.run_context import StoredContext
-from edgetrain.stores.schedules import ScheduleStore
-from edgetrain.stores.version_interfaces import find_live_change
+from edgetrain.deployment.handlers.route_entry import Route, serve_routes
+from edgetrain.server.api.changes.list_changes import list_changes
+from edgetrain.server.api.deadline import Deadline
+from edgetrain.server.api.fleet import change_fleet
+from edgetrain.server.api.fleet.invite_to_fleet import invite_device, invite_site
+from edgetrain.server.api.fleet.list_fleet import list_devices, list_sites
+from edgetrain.server.api.fleet.members import Fleet
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.models.list_models import list_models
+from edgetrain.server.api.models.roll_out_model import roll_back_model, roll_out_model
+from edgetrain.server.api.models.start_promotion import get_promotion, start_promotion
+from edgetrain.server.api.monitoring.get_monitoring import get_monitoring, get_version_monitoring
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.runs.get_run_details import RunCosts, get_run_details
+from edgetrain.server.api.runs.plan_options import get_plan_options
+from edgetrain.server.api.runs.plan_run import plan_run
+from edgetrain.server.api.runs.status import Runs
+from edgetrain.server.api.runs.write_run_report import write_run_report
+from edgetrain.server.api.trainings.list_trainings import Trainings, list_trainings
+from edgetrain.server.reports.planning import Platform, estimate
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.changes import ChangeStore
+from edgetrain.server.state.fleet.enrolling import Invitations
+from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.version_interfaces import find_live_change
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.gateway import Answer, event_of
 from tests.helpers.fakes.api import FakeContext, FakeVersions
 from tests.helpers.fakes.contributions import MemoryTasks

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import Any, cast
 
 from edgetrain import keys
-from edgetrain.api.http import Request, Response
-from edgetrain.api.rounds.add_heartbeat import add_heartbeat
-from edgetrain.api.rounds.add_update import add_update
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.contracts import ClientSettings, NumberFormat, OpenRound, StoredFile, TaskSpec, Ticket
 from edgetrain.federated import weights
-from edgetrain.stores.fleet.devices import DynamoDevices
+from edgetrain.server.api.http import Request, Response
+from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
+from edgetrain.server.api.rounds.add_update import add_update
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.state.fleet.devices import DynamoDevices
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 from tests.helpers.fakes.updates import encode, specs_of
 

@@ -7,9 +7,9 @@ from itertools import count
 from typing import Any
 
 from edgetrain import limits
-from edgetrain.api.http import OF_SITES
-from edgetrain.device.enrolling import enrol_key
-from edgetrain.support.p256 import new_key
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.common.p256 import new_key
+from edgetrain.server.api.http import OF_SITES
 from tests.helpers.api.console import Console
 from tests.helpers.api.contributing import EVENTS, START
 from tests.helpers.api.openapi import operations

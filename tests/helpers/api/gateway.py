@@ -11,32 +11,32 @@ from typing import Any
 from urllib.parse import unquote
 
 from edgetrain import keys
-from edgetrain.api.deadline import Deadline
-from edgetrain.api.images.detect_objects import detect_objects
-from edgetrain.api.images.get_feedback import get_feedback
-from edgetrain.api.images.list_feedback import list_feedback
-from edgetrain.api.images.review_feedback import review_feedback
-from edgetrain.api.images.send_feedback import send_feedback
-from edgetrain.api.messages import Labels
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.api.models.download_model import download_model
-from edgetrain.api.models.get_labels import get_labels
-from edgetrain.api.models.get_latest_model import get_latest_model
-from edgetrain.api.models.list_model_versions import list_model_versions
-from edgetrain.api.openapi import document, get_openapi
-from edgetrain.api.predictions.make_predictions import make_predictions
-from edgetrain.api.predictions.served_tasks import get_served_task, list_served_tasks
-from edgetrain.api.runs.get_run import get_run
-from edgetrain.api.runs.launch_run import launch_run
-from edgetrain.api.runs.list_runs import list_runs
-from edgetrain.api.runs.status import Runs
-from edgetrain.api.runs.stop_run import stop_run
-from edgetrain.api.runs.watched_rounds import WatchedRounds
-from edgetrain.lambda_entry.route_entry import Route, serve_route
+from edgetrain.common.telemetry import Measures
+from edgetrain.deployment.handlers.route_entry import Route, serve_route
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.rows import TableRows
-from edgetrain.support.telemetry import Measures
+from edgetrain.server.api.deadline import Deadline
+from edgetrain.server.api.images.detect_objects import detect_objects
+from edgetrain.server.api.images.get_feedback import get_feedback
+from edgetrain.server.api.images.list_feedback import list_feedback
+from edgetrain.server.api.images.review_feedback import review_feedback
+from edgetrain.server.api.images.send_feedback import send_feedback
+from edgetrain.server.api.messages import Labels
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.models.download_model import download_model
+from edgetrain.server.api.models.get_labels import get_labels
+from edgetrain.server.api.models.get_latest_model import get_latest_model
+from edgetrain.server.api.models.list_model_versions import list_model_versions
+from edgetrain.server.api.openapi import document, get_openapi
+from edgetrain.server.api.predictions.make_predictions import make_predictions
+from edgetrain.server.api.predictions.served_tasks import get_served_task, list_served_tasks
+from edgetrain.server.api.runs.get_run import get_run
+from edgetrain.server.api.runs.launch_run import launch_run
+from edgetrain.server.api.runs.list_runs import list_runs
+from edgetrain.server.api.runs.status import Runs
+from edgetrain.server.api.runs.stop_run import stop_run
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext, FakeEndpoints, FakeImages, FakeVersions
 from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.federation import memory_federation

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from edgetrain.api.openapi import document
+from edgetrain.server.api.openapi import document
 
 OPENAPI = document()
 

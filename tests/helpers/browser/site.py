@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from edgetrain.cli.browser import PROGRAMS, find_browser
-from edgetrain.support.array_types import Float32
+from edgetrain.common.array_types import Float32
 from tests.helpers.browser.page import TestedPage
 from tests.helpers.cloud.session import DeployedApi
 

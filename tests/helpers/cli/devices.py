@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain.device import http, starting
+from edgetrain.clients.device import http, starting
 from edgetrain.sdk.cloud import outputs
 from edgetrain.sdk.fleet import publisher
 from tests.helpers.fakes.cores import has_cores

@@ -5,16 +5,16 @@ from pathlib import Path
 
 import numpy as np
 
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.identity import device_key
 from edgetrain.contracts import Availability, TaskSpec, Ticket
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.identity import device_key
 from edgetrain.federated.masking.tallies import encode_tally
-from edgetrain.runtime.metrics.tally_parts import counted_mean
+from edgetrain.models.runtime.metrics.tally_parts import counted_mean
 from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.stores.fleet.enrolling import enrol
+from edgetrain.server.state.fleet.enrolling import enrol
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.session import Cloud
 from tests.helpers.fakes.contributions import masked_of, offer_of, update_of

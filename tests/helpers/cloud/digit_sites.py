@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 from sklearn.datasets import load_digits
 
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.sites.owner import new_site
 
 TASK = "digits"

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from edgetrain import keys
+from edgetrain.clients.device.api import DeviceApi
 from edgetrain.contracts import Availability
-from edgetrain.device.api import DeviceApi
 from edgetrain.errors import ApiRefused
 from edgetrain.sdk.data.client_tests import hold_out
 from localcloud.iam.authoriser import Observed
@@ -35,7 +35,7 @@ RUN: Final[dict[str, Any]] = {
 LIES: Final = """
 import numpy as np
 import real_handler
-from edgetrain.rounds import train_client as step
+from edgetrain.server.rounds import train_client as step
 
 buffers = step.weights.encode_as_buffers
 

@@ -18,7 +18,7 @@ from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

@@ -20,10 +20,10 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.models.promoting import Promoted, promote
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.s3 import S3ObjectStore
 from localcloud.deployment import STAGING_BUCKET
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.session import say

@@ -17,7 +17,7 @@ from PIL import Image
 
 from edgetrain.datasets.boxes.checks import encode_objects
 from edgetrain.datasets.boxes.images import AnnotatedImage
-from edgetrain.detection.images import read_image, resize
+from edgetrain.inputs.images.decoding import read_image, resize
 from edgetrain.sdk.cloud.connection import Connection
 
 IMAGE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")

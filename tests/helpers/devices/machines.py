@@ -7,20 +7,20 @@ from typing import Any
 
 import numpy as np
 
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.choice import Choice
-from edgetrain.device.data import DataFolder
-from edgetrain.device.device import Device
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
-from edgetrain.device.health import HealthMonitor
-from edgetrain.device.identity import read_identity
-from edgetrain.device.keeping import Keeper
-from edgetrain.device.models import Models
-from edgetrain.device.queue import Queue
-from edgetrain.device.terms import Terms, terms_of_options
-from edgetrain.device.training import Trainer
-from edgetrain.device.watching import Watcher
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.health import HealthMonitor
+from edgetrain.clients.device.identity import read_identity
+from edgetrain.clients.device.keeping import Keeper
+from edgetrain.clients.device.models import Models
+from edgetrain.clients.device.queue import Queue
+from edgetrain.clients.device.terms import Terms, terms_of_options
+from edgetrain.clients.device.training import Trainer
+from edgetrain.clients.device.watching import Watcher
 from tests.helpers.fakes.devices import API, Deployment, load
 from tests.helpers.fakes.programs import ToyProgram
 from tests.helpers.fakes.rounds import OpenDeployment

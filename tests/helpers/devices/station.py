@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from edgetrain.device.conditions import Condition
-from edgetrain.device.data import DataFolder
-from edgetrain.device.joining import Participant
-from edgetrain.device.machine import Machine
-from edgetrain.device.running import Pauses
-from edgetrain.device.training import Contribution
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.joining import Participant
+from edgetrain.clients.device.machine import Machine
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.training import Contribution
 from tests.helpers.devices.machines import Client
 
 

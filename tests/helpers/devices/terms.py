@@ -3,10 +3,10 @@
 import hashlib
 from typing import Any
 
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import ClientPrivacy, Masks, NumberFormat
 from edgetrain.federated.masking.seeds import encode_public_key
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
-from edgetrain.support.p256 import new_key
 
 #: Sends the number of its rounds that have counted.
 CODE = b"""

@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
-from edgetrain.runtime.steps import Batch
+from edgetrain.models.runtime.steps import Batch
 
 RATE = 0.3
 #: Of the random numbers for layers such as Dropout.

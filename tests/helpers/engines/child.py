@@ -8,8 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from edgetrain.runtime.native.engine import NativeEngine
-from edgetrain.runtime.native.library import Library
+from edgetrain.models.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.library import Library
 from tests.helpers.engines import cases, fuzzing, rules
 from tests.helpers.engines.splitting import magnified
 from tests.helpers.project import ROOT

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import numpy as np
 
-from edgetrain.runtime.native.engine import NativeEngine
-from edgetrain.runtime.native.library import load_library
+from edgetrain.models.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.library import load_library
 from tests.helpers.engines.cases import Case
 from tests.helpers.engines.splitting import bytes_of, magnified, results
 

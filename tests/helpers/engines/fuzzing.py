@@ -16,12 +16,12 @@ from pydantic import ValidationError
 
 from edgetrain.contracts import SAMPLE_WEIGHT, Kind, PlanStep, TaskSpec
 from edgetrain.contracts.plans import CellActivation, CellKind, PlannedActivation
-from edgetrain.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.errors import DataInvalid, ProgramInvalid
-from edgetrain.runtime.native import structures
-from edgetrain.runtime.native.engine import NativeEngine
-from edgetrain.runtime.native.layout import LOSSES, laid_out
-from edgetrain.runtime.native.shapes import GATES, KINDS, Image, Misfit, image_of
+from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
+from edgetrain.models.runtime.native import structures
+from edgetrain.models.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.layout import LOSSES, laid_out
+from edgetrain.models.runtime.native.shapes import GATES, KINDS, Image, Misfit, image_of
 from tests.helpers.engines.cases import batch_of, set_weights
 from tests.helpers.engines.rules import RULES, KnownNoise, rule_of
 from tests.helpers.engines.splitting import FINEST, magnified

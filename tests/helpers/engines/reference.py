@@ -10,7 +10,7 @@ import tensorflow as tf
 from tensorflow.python.ops import gen_stateless_random_ops_v2
 
 from edgetrain.contracts import SAMPLE_WEIGHT
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler import exporting, variables
 from edgetrain.tasks.compiler.losses import keras_loss_of
 from tests.helpers import references

@@ -5,11 +5,11 @@ from functools import partial
 import numpy as np
 
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
-from edgetrain.runtime.litert_engine import LiteRTEngine
-from edgetrain.runtime.native.layout import laid_out
-from edgetrain.runtime.optimizers import optimizer_of
-from edgetrain.runtime.private_steps import NoisyGradients
-from edgetrain.runtime.steps import Rule
+from edgetrain.models.runtime.litert_engine import LiteRTEngine
+from edgetrain.models.runtime.native.layout import laid_out
+from edgetrain.models.runtime.optimizers import optimizer_of
+from edgetrain.models.runtime.private_steps import NoisyGradients
+from edgetrain.models.runtime.steps import Rule
 from tests.helpers.engines.cases import Case, batch_of, labels_of, set_weights
 
 RATE = 0.01

@@ -4,7 +4,7 @@ from unittest.mock import patch
 
 import numpy as np
 
-from edgetrain.runtime.native import structures
+from edgetrain.models.runtime.native import structures
 from tests.helpers.engines.cases import Case, labels_of, set_weights
 from tests.helpers.engines.rules import trained
 

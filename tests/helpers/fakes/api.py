@@ -10,10 +10,10 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, ServedPointer
 from edgetrain.errors import InputInvalid, RequestRefused
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_body
-from edgetrain.stores.central.endpoints import EndpointAnswer, EndpointReply, not_a_detector, not_promoted
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_body
+from edgetrain.server.state.central.endpoints import EndpointAnswer, EndpointReply, not_a_detector, not_promoted
 from tests.helpers.fakes.stores import MemoryStore
 from training_jobs.serve.reading import parse_options
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from edgetrain.support.whole_files import write_files
+from edgetrain.common.whole_files import write_files
 from tests.helpers.project import ROOT
 
 

@@ -8,20 +8,20 @@ from typing import Any
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.add_evaluation import add_evaluation
-from edgetrain.api.rounds.add_update import add_update
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
+from edgetrain.common.pieces import Parted
 from edgetrain.contracts import EvaluationAnswer, Tally, TaskSpec, TensorSpec, Ticket, UpdateOffer, UpdateReply
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.masking.updates import mask_update
 from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.features import FEATURES
-from edgetrain.stores.base import Written
-from edgetrain.stores.fleet.devices import DeviceStore
-from edgetrain.support.pieces import Parted
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.add_evaluation import add_evaluation
+from edgetrain.server.api.rounds.add_update import add_update
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.storage.base import Written
 from tests.helpers.fakes.stores import MemoryStore
 
 TABLE_KEY = [{"AttributeName": "PK", "KeyType": "HASH"}, {"AttributeName": "SK", "KeyType": "RANGE"}]

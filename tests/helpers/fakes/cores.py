@@ -2,8 +2,8 @@
 
 import pytest
 
-from edgetrain.runtime import interpreters
-from edgetrain.support import cores
+from edgetrain.common import cores
+from edgetrain.models.runtime import interpreters
 
 
 def has_cores(monkeypatch: pytest.MonkeyPatch, count: int) -> None:

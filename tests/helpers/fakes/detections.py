@@ -4,7 +4,7 @@ import json
 
 import numpy as np
 
-from edgetrain.detection.images import DecodedImage
+from edgetrain.inputs.images.decoding import DecodedImage
 from edgetrain.sdk.detection.api_client import DetectionApi, Reply
 
 IMAGE = DecodedImage(np.zeros((30, 40, 3), np.uint8), "image/png")

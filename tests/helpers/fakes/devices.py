@@ -17,30 +17,30 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 
 from edgetrain import keys
-from edgetrain.api.devices.add_device_feedback import add_device_feedback
-from edgetrain.api.devices.add_device_report import add_device_report
-from edgetrain.api.devices.authorise_device import authorise_device
-from edgetrain.api.devices.enrol_device import enrol_device
-from edgetrain.api.devices.get_device_model import get_device_model
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.api.rounds.pacing import Pace
+from edgetrain.clients.device.http import Answer
+from edgetrain.common.p256 import new_key
+from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import DetectorSpec, GoldenTest, Manifest, TaskSpec
-from edgetrain.detection.detections import Detection
-from edgetrain.device.http import Answer
+from edgetrain.deployment.handlers.route_entry import Route, serve_authoriser, serve_route
 from edgetrain.errors import ApiUnavailable, SelfTestFailed
-from edgetrain.lambda_entry.route_entry import Route, serve_authoriser, serve_route
-from edgetrain.prediction.answers import Answers, compute_best_scores
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.made_up_inputs import make_self_test
-from edgetrain.prediction.self_test import load_tested
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.enrolling import enrol
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.stores.fleet.rollouts import Rollouts
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.rows import TableRows
-from edgetrain.support.p256 import new_key
-from edgetrain.support.telemetry import Measures
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers, compute_best_scores
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.models.inference.self_test import load_tested
+from edgetrain.server.api.devices.add_device_feedback import add_device_feedback
+from edgetrain.server.api.devices.add_device_report import add_device_report
+from edgetrain.server.api.devices.authorise_device import authorise_device
+from edgetrain.server.api.devices.enrol_device import enrol_device
+from edgetrain.server.api.devices.get_device_model import get_device_model
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.rounds.pacing import Pace
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.enrolling import enrol
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext, FakeVersions, detector
 from tests.helpers.fakes.feedback import FakeFeedback
 from tests.helpers.fakes.predictors import write_pumps
@@ -148,7 +148,7 @@ class FakeFinder:
 
 
 def load(folder: Path, golden: GoldenTest | None) -> Any:
-    """Replaces `edgetrain.prediction.self_test.load_tested` for such models, and calls it for others."""
+    """Replaces `edgetrain.models.inference.self_test.load_tested` for such models, and calls it for others."""
     if not (folder / keys.DETECTOR_FILE).exists():
         return load_tested(folder, golden)
     kind = (folder / keys.MODEL_FILE).read_text()

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
-from edgetrain.device.disk import Disk
+from edgetrain.clients.device.disk import Disk
 
 
 @dataclass

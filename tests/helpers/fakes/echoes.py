@@ -6,7 +6,7 @@ from functools import cache
 import numpy as np
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.runtime.metrics.evaluation import detections_in
+from edgetrain.models.runtime.metrics.evaluation import detections_in
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
 

@@ -27,8 +27,8 @@ from edgetrain.contracts import (
 )
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
-from edgetrain.stores.base import write_record
-from edgetrain.stores.executions import Execution
+from edgetrain.storage.base import write_record
+from edgetrain.storage.executions import Execution
 from tests.helpers.fakes.stores import MemoryStateTable, MemoryStore, MemoryTickets
 
 ARN = "arn:aws:states:us-east-1:123456789012:execution:FederatedTraining:"

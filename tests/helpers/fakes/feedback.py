@@ -7,7 +7,7 @@ from typing import Any
 from botocore.exceptions import ClientError
 
 from edgetrain.contracts import Feedback
-from edgetrain.stores.central.feedback import FeedbackStore
+from edgetrain.server.state.central.feedback import FeedbackStore
 from tests.helpers.fakes.stores import MemoryStore
 
 IMAGE = b"the bytes of a picture"

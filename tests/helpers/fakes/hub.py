@@ -6,7 +6,7 @@ from pathlib import Path
 import huggingface_hub
 import pytest
 
-from edgetrain.tasks.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
 
 
 @dataclass

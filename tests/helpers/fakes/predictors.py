@@ -8,7 +8,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid
-from edgetrain.prediction import made_up_inputs, predictor
+from edgetrain.models.inference import made_up_inputs, predictor
 from edgetrain.tables import Category, Columns, Number
 
 PUMPS = Columns(Number("Heat"), Category("Line", ["A", "B"]), Number("Age", mean=7.0, gaps=True), missing=["-999"])

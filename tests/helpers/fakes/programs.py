@@ -8,10 +8,10 @@ import numpy as np
 
 from edgetrain.contracts import ClientSettings, ModelPointer, TaskSpec, TensorSpec
 from edgetrain.federated.weights import decode
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.runtime.steps import Correction
-from edgetrain.runtime.training_program import Outcome
-from edgetrain.stores.base import read_verified
+from edgetrain.models.runtime.steps import Correction
+from edgetrain.models.runtime.training_program import Outcome
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.storage.base import read_verified
 
 SPEC = TaskSpec(
     task="toy",

@@ -3,8 +3,8 @@
 from dataclasses import replace
 from pathlib import Path
 
+from edgetrain.common.text.folders import files_below
 from edgetrain.datasets.public.catalogue import BCCD, PublicDataset, hash_files
-from edgetrain.text.folders import files_below
 from tests.helpers.fakes.box_sets import voc, write_files
 
 FILES = {

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from edgetrain.runtime.trainers.program import TrainerProgram, load_program
+from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.files.loading import task_of_file

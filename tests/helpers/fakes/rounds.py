@@ -10,6 +10,7 @@ from urllib.parse import parse_qsl, urlsplit
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.clients.device.http import Answer
 from edgetrain.contracts import (
     EvaluationAnswer,
     Heartbeat,
@@ -21,7 +22,6 @@ from edgetrain.contracts import (
     UpdateReply,
     Upload,
 )
-from edgetrain.device.http import Answer
 from edgetrain.federated import weights
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import Deployment

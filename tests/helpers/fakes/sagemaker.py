@@ -9,7 +9,7 @@ from typing import Any
 
 from botocore.exceptions import ClientError
 
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from tests.helpers.fakes.stores import MemoryStore
 
 ENDPOINT = "EdgetrainInference-ObjectsServerlessEndpoint0123-0123456789ab"

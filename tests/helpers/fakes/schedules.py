@@ -21,15 +21,15 @@ from edgetrain.contracts import (
     SiteRow,
 )
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
-from edgetrain.operations.run_schedules import run_schedules
-from edgetrain.operations.schedules.services import EdgeServices, Services
-from edgetrain.stores.base import write_record
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.stores.fleet.rollouts import Rollouts
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.schedules import ScheduleStore, allow_rollouts
+from edgetrain.server.operations.run_schedules import run_schedules
+from edgetrain.server.operations.schedules.services import EdgeServices, Services
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
+from edgetrain.storage.base import write_record
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import FakeKms, MemoryTable
 from tests.helpers.fakes.federation import ARN, MemoryExecutions
 from tests.helpers.fakes.programs import SPEC

@@ -124,7 +124,7 @@ class UserPoolCloud:
         )
 
     def urlopen(self, request: Any, timeout: float) -> _Read:
-        """Replaces `edgetrain.support.proxies.urlopen` with calls to the front."""
+        """Replaces `edgetrain.common.proxies.urlopen` with calls to the front."""
         import io
 
         assert timeout > 0

@@ -9,7 +9,7 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.detection.centres import detector_of
+from edgetrain.models.detection.centres import detector_of
 
 SIDE, SQUARE, CELLS = 64, 16, 16
 LABELS = ("red", "green")

@@ -6,16 +6,16 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
+from edgetrain.common.pieces import Body
 from edgetrain.contracts import CheckIn, OpenRound, Poller, TicketRow
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import MemorySource
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.stores.base import NO_VERSION, ListedObject, StoredObject, StoredVersion, Written
-from edgetrain.stores.fleet.tickets import Opened
-from edgetrain.stores.memory_state_table import MemoryStateTable
-from edgetrain.stores.state_table import DynamoStateTable
-from edgetrain.support.pieces import Body
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.tickets import Opened
+from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.base import NO_VERSION, ListedObject, StoredObject, StoredVersion, Written
 
 
 @dataclass

@@ -3,10 +3,10 @@
 from pathlib import Path
 from typing import Any
 
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.tables.reading import Reading
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.tasks.base import Task
 
 

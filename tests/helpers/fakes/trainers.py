@@ -8,11 +8,11 @@ import onnx
 from onnx import helper, numpy_helper
 
 import edgetrain
-from edgetrain.sdk.reporter import Notes
+from edgetrain.common.reporter import Notes
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import folder_stores
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
-from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.server.state.memory_state_table import MemoryStateTable
 from tests.helpers.fakes.box_sets import YOLO, thing, voc, write_files
 
 TRAINER = """import numpy as np

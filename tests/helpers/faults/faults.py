@@ -10,7 +10,7 @@ from edgetrain.contracts import STARTED_BY
 
 #: Number of repetitions of a permanent fault.
 ALWAYS = 1_000_000
-#: Number of attempts of the functions' AWS clients (`PATIENT` in edgetrain/lambda_entry/lambda_runtime.py).
+#: Number of attempts of the functions' AWS clients (`PATIENT` in edgetrain/deployment/handlers/lambda_runtime.py).
 CLIENT_ATTEMPTS = 5
 
 

@@ -10,15 +10,15 @@ from typing import Any
 import numpy as np
 from sklearn.datasets import load_digits
 
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.starting import open_participant
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.starting import open_participant
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.stores.fleet.enrolling import enrol
+from edgetrain.server.state.fleet.enrolling import enrol
 from tests.helpers.cloud.session import say
 from tests.helpers.faults.injector import Injector
 from tests.helpers.faults.runs import CLIENTS, TASK, Runs

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, NamedTuple
 
-from edgetrain.stores.executions import Execution
+from edgetrain.storage.executions import Execution
 from tests.helpers.faults.cloud import FaultyCloud
 from tests.helpers.faults.faults import Fault, Kind
 from tests.helpers.faults.injector import Armed

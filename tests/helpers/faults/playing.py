@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Any, Generic, TypeVar
 
 from edgetrain import errors
-from edgetrain.stores.executions import Execution, Executions
+from edgetrain.storage.executions import Execution, Executions
 
 #: Timeout in seconds, far above the duration of any case with all its retries.
 PATIENCE_SECONDS = 600.0

@@ -8,15 +8,15 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts import ClosedRound, Manifest, SealedRound
 from edgetrain.errors import RunNotFound
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.records import read_run_state
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.base import read_record
-from edgetrain.stores.executions import Execution
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.base import read_record
+from edgetrain.storage.executions import Execution
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task

@@ -18,9 +18,9 @@ from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.trainings import connect_trainings, read_training
-from edgetrain.stores.base import read_digested, read_record
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.executions import Execution
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.storage.base import read_digested, read_record
+from edgetrain.storage.executions import Execution
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.builtin.digits import Digits

@@ -6,7 +6,7 @@ import numpy as np
 from keras import Input, Model, layers
 
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.detection.centres import OBJECT_SIZE
+from edgetrain.models.detection.centres import OBJECT_SIZE
 from edgetrain.tasks.compiler import exporting, variables
 from tests.helpers.models.networks import Exported, conv
 

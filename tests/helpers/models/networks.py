@@ -13,7 +13,7 @@ import tensorflow as tf
 from keras import Model, Sequential, layers
 
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler import converting, exporting, variables
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.registry import get_task

@@ -17,11 +17,11 @@ from edgetrain.federated.masking.streams import Mask
 from edgetrain.federated.masking.updates import quantize_and_mask
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.sums.aggregation import add_scaled
-from edgetrain.runtime.native.draws import fill_uniform
-from edgetrain.runtime.native.library import load_library
-from edgetrain.runtime.native.noise import SecretNoise
-from edgetrain.runtime.native.sums import fastest_sums
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.native.draws import fill_uniform
+from edgetrain.models.runtime.native.library import load_library
+from edgetrain.models.runtime.native.noise import SecretNoise
+from edgetrain.models.runtime.native.sums import fastest_sums
+from edgetrain.models.runtime.training_program import TrainingProgram
 from tests.helpers import boosting, linear
 
 SEED = bytes(range(32))

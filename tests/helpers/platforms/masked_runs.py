@@ -5,7 +5,7 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.contracts import SealedRound
 from edgetrain.federated import weights
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.player import PATIENCE_SECONDS, TASK, Player
 

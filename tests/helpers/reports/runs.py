@@ -1,8 +1,8 @@
 """In-memory runs of the toy task with the real steps."""
 
 from edgetrain.contracts import PublishModelRequest, WriteReportRequest
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.write_report import write_report
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.write_report import write_report
 from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_program
 
 

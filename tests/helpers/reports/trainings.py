@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.central_steps.write_training_report import write_training_report
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -25,10 +24,11 @@ from edgetrain.contracts import (
     TrainingRecord,
     WriteTrainingReportRequest,
 )
-from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data.task_data import encode_examples, store_test
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.central.jobs import JobUsage
+from edgetrain.server.central.write_training_report import write_training_report
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.central.jobs import JobUsage
+from edgetrain.storage.base import ObjectStore
 from tests.helpers.fakes.stores import memory_stores
 
 ID, TASK, LABELS = "detection-1", "detection", ("cat", "dog", "owl")

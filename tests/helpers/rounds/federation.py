@@ -34,19 +34,19 @@ from edgetrain.contracts import (
     TrainClientRequest,
 )
 from edgetrain.federated import weights
-from edgetrain.rounds.aggregate_tile import aggregate_tile
-from edgetrain.rounds.close_round import close_round
-from edgetrain.rounds.evaluate_model import evaluate_model
-from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.rounds.private_round import OpenSeedStore
-from edgetrain.rounds.reserve_privacy import reserve_privacy
-from edgetrain.rounds.seal_round import seal_round
-from edgetrain.rounds.select_clients import select_clients
-from edgetrain.rounds.shared import ClientSessions, RoundStores
-from edgetrain.rounds.start_run import start_run
-from edgetrain.rounds.train_client import train_client
-from edgetrain.stores.base import read_record
-from edgetrain.stores.waiting import WaitingTasks
+from edgetrain.server.rounds.aggregate_tile import aggregate_tile
+from edgetrain.server.rounds.close_round import close_round
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.invite_devices import invite_devices
+from edgetrain.server.rounds.private_round import OpenSeedStore
+from edgetrain.server.rounds.reserve_privacy import reserve_privacy
+from edgetrain.server.rounds.seal_round import seal_round
+from edgetrain.server.rounds.select_clients import select_clients
+from edgetrain.server.rounds.shared import ClientSessions, RoundStores
+from edgetrain.server.rounds.start_run import start_run
+from edgetrain.server.rounds.train_client import train_client
+from edgetrain.server.state.waiting import WaitingTasks
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC, ToyPrograms
 from tests.helpers.fakes.stores import MemorySessions, MemoryStateTable, MemoryStore, memory_stores
 

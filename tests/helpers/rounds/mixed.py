@@ -3,13 +3,13 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.contracts import Ticket
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.contributions import Bucket, Contributors, MemoryTasks, create_state_table
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import Federation, put_data, put_program

@@ -5,10 +5,10 @@ import hashlib
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, FileEntry, RunRecord
 from edgetrain.federated import weights
-from edgetrain.rounds import promote_result as step
-from edgetrain.runtime.frozen import Measured
-from edgetrain.stores import live_comparison, version_interfaces
-from edgetrain.stores.base import read_record
+from edgetrain.models.runtime.frozen import Measured
+from edgetrain.server.rounds import promote_result as step
+from edgetrain.server.state import live_comparison, version_interfaces
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import Federation
@@ -19,8 +19,8 @@ def scoring(value):
 
 
 def as_if_frozen(patch) -> None:
-    patch.setattr("edgetrain.checks.run.check_combinations", lambda _: None)
-    patch.setattr("edgetrain.checks.client_settings.check_combinations", lambda _: None)
+    patch.setattr("edgetrain.server.validation.run.check_combinations", lambda _: None)
+    patch.setattr("edgetrain.server.validation.client_settings.check_combinations", lambda _: None)
     patch.setattr(step, "load_tested", lambda *_: None)
     patch.setattr(version_interfaces, "explain_unusable", lambda _: None)
     patch.setattr(live_comparison, "measure", scoring(0.8))

@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 from edgetrain import keys
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import Manifest, ProgramPointer, TrainClientRequest
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.train_client import train_client
-from edgetrain.stores.base import read_record
-from edgetrain.support.p256 import new_key
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.rounds.train_client import train_client
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import Federation, put_data
 

@@ -15,14 +15,12 @@ from botocore.exceptions import ClientError
 from sklearn.metrics import accuracy_score, log_loss
 
 from edgetrain import keys
-from edgetrain.api.devices.add_site_answer import add_site_answer
-from edgetrain.api.devices.authorise_device import authorise_device
-from edgetrain.api.devices.declare_site import declare_site
-from edgetrain.api.devices.enrol_device import enrol_device
-from edgetrain.api.devices.get_site_work import get_site_work
-from edgetrain.api.devices.remove_site import remove_site
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
+from edgetrain.clients.device.http import Answer
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.places import in_folders
+from edgetrain.clients.site.policy_file import policy_of
+from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import (
     AuditRecord,
     InviteDevicesRequest,
@@ -36,21 +34,23 @@ from edgetrain.contracts import (
     program_hash,
 )
 from edgetrain.contracts.sites.answers import Obstacle
-from edgetrain.device.http import Answer
+from edgetrain.deployment.handlers.route_entry import serve_authoriser, serve_route
 from edgetrain.errors import ApiUnavailable
-from edgetrain.lambda_entry.route_entry import serve_authoriser, serve_route
-from edgetrain.owner.audit import AuditLog
-from edgetrain.rounds.evaluate_model import evaluate_model
-from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.site.courier import Courier
-from edgetrain.site.places import in_folders
-from edgetrain.site.policy_file import policy_of
-from edgetrain.site.worker import Worker
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.enrolling import add_code
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.stores.fleet.sites import SiteStore, waking
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.api.devices.add_site_answer import add_site_answer
+from edgetrain.server.api.devices.authorise_device import authorise_device
+from edgetrain.server.api.devices.declare_site import declare_site
+from edgetrain.server.api.devices.enrol_device import enrol_device
+from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.devices.remove_site import remove_site
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.invite_devices import invite_devices
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.enrolling import add_code
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.fleet.sites import SiteStore, waking
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.contributions import MemoryTasks
 from tests.helpers.fakes.devices import API, FakeKms

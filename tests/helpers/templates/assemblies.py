@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain.deployment.node import use_node
+from edgetrain.common.application.node import use_node
 from edgetrain.deployment.packaging.archive import write_zip
 from edgetrain.deployment.packaging.contexts import DOCKERFILE
 from edgetrain.deployment.packaging.layers import LayerArchives
@@ -72,13 +72,13 @@ def synthesise(target: Target, folder: Path, **context: str) -> Assembly:
 def stand_in_site(patch: pytest.MonkeyPatch, folder: Path) -> None:
     """Let the construct `Site` use stand-ins for its layers and its image."""
     archives, image = stand_ins(folder / "layers", ""), stand_in_artifacts(folder / "images").image
-    patch.setattr("edgetrain.cdk.sites.construct.build_layers", lambda *_: archives)
-    patch.setattr("edgetrain.cdk.sites.construct.site_context", lambda *_: image)
+    patch.setattr("edgetrain.deployment.constructs.sites.construct.build_layers", lambda *_: archives)
+    patch.setattr("edgetrain.deployment.constructs.sites.construct.site_context", lambda *_: image)
 
 
 def synthesise_sites(folder: Path) -> Assembly:
     """Synthesise the stacks `SITES`, with cdk-nag's rules."""
-    from edgetrain.site.policy_file import policy_of
+    from edgetrain.clients.site.policy_file import policy_of
     from stacks import nag
     from stacks.application import make_app
     from stacks.site import SiteStack

@@ -55,7 +55,7 @@ def _of_machines(assembly: Assembly, stacks: Sequence[str], folder: Path) -> lis
             text = text.replace(name, value)
         path = folder / f"{stack}.asl.json"
         path.write_text(text)
-        command = [sys.executable, "-m", "edgetrain.deployment.node", str(VALIDATOR), "--json-path", str(path)]
+        command = [sys.executable, "-m", "edgetrain.common.application.node", str(VALIDATOR), "--json-path", str(path)]
         done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, check=False)
         if done.returncode:
             found.append(f"{stack}: {done.stdout}{done.stderr}")

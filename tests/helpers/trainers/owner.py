@@ -4,16 +4,16 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from edgetrain import keys
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.places import in_folders
+from edgetrain.clients.site.policy_file import policy_of
+from edgetrain.clients.site.serving import work_once
+from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import Ticket, program_hash
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.site.courier import Courier
-from edgetrain.site.places import in_folders
-from edgetrain.site.policy_file import policy_of
-from edgetrain.site.serving import work_once
-from edgetrain.site.worker import Worker
-from edgetrain.stores.folder import FolderStore
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.trainer_files import built_from
 from tests.helpers.owners import OnServer

@@ -4,12 +4,12 @@ import hashlib
 from dataclasses import dataclass
 from typing import Any
 
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.clients.device.training import Trainer
 from edgetrain.contracts import program_hash
-from edgetrain.device.data import DataFolder
-from edgetrain.device.terms import terms_of_options
-from edgetrain.device.training import Trainer
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.program import load_program
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.reading import built_reader, numbers_in
 from tests.helpers.owners import WithPolicy

@@ -85,7 +85,7 @@ class Deployer:
 
     def cdk(self, *words: str) -> str:
         """Run `cdk WORD...`, and return its output. It must succeed."""
-        command = [sys.executable, "-m", "edgetrain.deployment.node", "-C", str(self.folder), str(CDK), *words]
+        command = [sys.executable, "-m", "edgetrain.common.application.node", "-C", str(self.folder), str(CDK), *words]
         ended = subprocess.run(
             command, cwd=ROOT, env=self.environment, capture_output=True, text=True, check=False, timeout=300
         )

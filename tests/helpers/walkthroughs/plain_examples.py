@@ -23,9 +23,9 @@ from torch.utils.data import DataLoader
 from transformers import AutoModelForCausalLM
 
 import edgetrain
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.helpers.cloud.session import Cloud, deployed_cloud, say
 

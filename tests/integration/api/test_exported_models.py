@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.reporter import SILENT
 from edgetrain.federated.weights import encode
-from edgetrain.judging.onnx_checks import UNMEASURED
+from edgetrain.models.evaluation.onnx_checks import UNMEASURED
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from tests.helpers.fakes.api import FakeVersions
 from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, simulated
 

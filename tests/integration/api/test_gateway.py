@@ -3,7 +3,7 @@
 import pytest
 import requests
 
-from edgetrain.api.openapi import document
+from edgetrain.server.api.openapi import document
 
 LABELS = "/labels/objects"
 OPEN = [("GET", "/openapi.json"), ("POST", "/device/enrolment")]

@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from edgetrain.api.openapi import SCOPES, document, text_of
-from edgetrain.deployment.node import node_environment
+from edgetrain.common.application.node import node_environment
+from edgetrain.server.api.openapi import SCOPES, document, text_of
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import Player
 from tests.helpers.cloud.session import throttled_function

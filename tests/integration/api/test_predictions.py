@@ -10,9 +10,9 @@ import requests
 
 from edgetrain import keys
 from edgetrain.cli.demos.photographs import photograph
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import ServedPointer
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.builtin.objects import pretrained_files
 from tests.helpers.fakes.api import FakeVersions

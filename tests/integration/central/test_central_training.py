@@ -11,7 +11,7 @@ from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.documents import TrainingDocument
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, follow, start_training
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.session import Cloud

@@ -11,7 +11,7 @@ import pytest
 from jsonschema import validate
 
 from edgetrain.cli.demos import photographs
-from edgetrain.detection.images import read_image
+from edgetrain.inputs.images.decoding import read_image
 from edgetrain.sdk.cloud.connection import Connection
 from tests.helpers.cloud.shell import PATIENCE_SECONDS, wait_for
 from tests.helpers.project import ROOT

@@ -8,8 +8,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import numpy as np
 import pytest
 
-from edgetrain.detection.images import DecodedImage
 from edgetrain.errors import ApiRefused, ApiUnavailable
+from edgetrain.inputs.images.decoding import DecodedImage
 from edgetrain.sdk.detection import api_client as detecting
 from edgetrain.sdk.detection.api_client import DetectionApi, http_send
 

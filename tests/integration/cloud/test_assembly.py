@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
 from edgetrain.deployment import assembly as module
 from edgetrain.deployment.assembly import assembly
 from edgetrain.errors import DeploymentFailed, UsageError
@@ -59,7 +59,7 @@ def test_it_is_made_again_when_a_source_changes(project, tmp_path):
 @pytest.mark.parametrize("name", ["source/network.c", "source/dense.h", "libraries/engine-linux-x86_64.so"])
 def test_it_is_made_again_when_the_engine_changes(project, tmp_path, name):
     first = assembly(tmp_path / "cache", print, project)
-    changed = project / "edgetrain" / "runtime" / "native" / name
+    changed = project / "edgetrain/models/runtime/native" / name
     changed.parent.mkdir(parents=True)
     changed.write_text("new")
     assert assembly(tmp_path / "cache", print, project) != first

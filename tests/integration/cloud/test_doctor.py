@@ -12,15 +12,15 @@ from contextlib import contextmanager
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.routes import ROUTES, routes_by_function
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.cloud.logs import DESCRIPTION
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.doctor import examination, lease
 from edgetrain.sdk.doctor.checks import list_reading_routes
 from edgetrain.sdk.models.pretrained import import_pretrained
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import connect_sign_in
+from edgetrain.server.api.routes import ROUTES, routes_by_function
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.session import Cloud, DeployedApi, deployed_cloud, folder_of, put_code, throttled_function
 

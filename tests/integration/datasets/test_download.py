@@ -13,10 +13,10 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain.cli import console
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.datasets.public.download import fetch_folder
 from edgetrain.errors import DatasetUnavailable
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import write_files
 from tests.helpers.fakes.public import small_dataset

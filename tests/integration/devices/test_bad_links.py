@@ -13,10 +13,10 @@ from safetensors.numpy import load_file
 import edgetrain
 from benchmarks.breaking_link import BreakingLink
 from benchmarks.large_sites import STEP, TRAINER
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.identity import read_identity
 from edgetrain.contracts import Availability
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.identity import read_identity
 from edgetrain.errors import ApiUnavailable
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.shell import Shell

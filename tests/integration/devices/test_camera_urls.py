@@ -15,8 +15,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from edgetrain.device.feeds import CameraUrl
-from edgetrain.device.video import without_password
+from edgetrain.clients.device.feeds import CameraUrl
+from edgetrain.clients.device.video import without_password
 from edgetrain.errors import ApiUnavailable
 
 pytestmark = pytest.mark.quick

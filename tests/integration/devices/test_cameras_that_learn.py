@@ -16,13 +16,13 @@ import pytest
 
 from benchmarks.devices import EDGETRAIN, Camera
 from benchmarks.photographs import score
+from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import AnnotatedImage
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.images import read_image, resize
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.detection.detections import Detection
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from tests.helpers.cloud.session import Cloud
 from tests.helpers.cloud.traces import Traces, contents
 

@@ -19,10 +19,10 @@ import skimage
 
 from edgetrain import keys
 from edgetrain.contracts import FileEntry, GoldenTest, Manifest
-from edgetrain.stores.base import write_record
-from edgetrain.stores.central.feedback import FeedbackStore
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.state.central.feedback import FeedbackStore
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.storage.base import write_record
+from edgetrain.storage.rows import TableRows
 from edgetrain.tasks.builtin import objects
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.session import DeployedApi

@@ -8,8 +8,8 @@ import pandas as pd
 import pytest
 
 from benchmarks.devices import Camera
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 
 TASK = """
 import edgetrain

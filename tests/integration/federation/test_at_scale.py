@@ -9,12 +9,12 @@ from statistics import median
 
 import pytest
 
+from edgetrain.common.architectures import this_architecture
 from edgetrain.deployment.naming import PREFIX_VARIABLE, prefix_of
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.planning import durations
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.cloud.federation import connect
-from edgetrain.support.architectures import this_architecture
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.planning import durations
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.account.page import MEASURED
 from tests.account.stacks import arm_prefix
 from tests.helpers.cloud.player import Player

@@ -4,9 +4,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound
-from edgetrain.runtime.metrics.evaluation import spread_of
+from edgetrain.models.runtime.metrics.evaluation import spread_of
 from edgetrain.sdk.data.client_tests import hold_out
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from tests.helpers.cloud.player import TASK, Player
 
 

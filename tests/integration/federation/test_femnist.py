@@ -13,7 +13,7 @@ from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import Player
 from tests.helpers.cloud.shell import Shell

@@ -6,7 +6,7 @@ from keras import Sequential, layers
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.models.inference.self_test import load_tested
 
 RNG = np.random.default_rng(0)
 NUMBERS, IDS = RNG.normal(size=(60, 4)).astype(np.float32), RNG.integers(0, 5, (60, 4))

@@ -6,9 +6,9 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.stores import MemoryStore
 
 RNG = np.random.default_rng(0)

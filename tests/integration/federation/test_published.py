@@ -12,16 +12,16 @@ from edgetrain.contracts import Manifest, RunPromotion, ServedPointer, TaskSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.detection.centres import read_answer
-from edgetrain.detection.images import resize
 from edgetrain.federated import weights
-from edgetrain.prediction.self_test import load_tested
-from edgetrain.runtime.detector import Detector
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.inputs.images.decoding import resize
+from edgetrain.models.detection.centres import read_answer
+from edgetrain.models.inference.self_test import load_tested
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.int8_download import download_int8
 from edgetrain.sdk.models.registry import download_model, find_model
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import Player
 

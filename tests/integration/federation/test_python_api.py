@@ -9,9 +9,9 @@ import pytest
 from sklearn.datasets import load_digits
 
 import edgetrain
+from edgetrain.common.reporter import SILENT
 from edgetrain.errors import UsageError
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 
 DIGITS = load_digits()
 X, Y, TEST = DIGITS.data[:1500] / 16, DIGITS.target[:1500], (DIGITS.data[1500:] / 16, DIGITS.target[1500:])

@@ -19,8 +19,8 @@ from typer.testing import CliRunner
 import edgetrain
 from benchmarks.public_tables import TABLES, own_score, pooled_scores
 from edgetrain.cli.app import app
+from edgetrain.clients.device.data import DataFolder
 from edgetrain.contracts import TaskSpec
-from edgetrain.device.data import DataFolder
 from edgetrain.errors import UsageError, WorkerKilled
 from edgetrain.federated.weights import decode
 from tests.helpers.fakes.reading import MEAN, numbers_in

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError, UpdateLate
-from edgetrain.stores.fleet.tickets import Opened, TicketStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.state.fleet.tickets import Opened, TicketStore
+from edgetrain.storage.rows import TableRows
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.api import contributing
 from tests.helpers.cloud.session import Cloud

@@ -17,8 +17,8 @@ from edgetrain.errors import RunInputDiffers, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.runs.following import RunWatcher, follow_run
 from edgetrain.sdk.runs.records import read_run_state, stop_run
-from edgetrain.stores.run_history import find_row
-from edgetrain.stores.starting import StartedRun, resume_run, start_or_resume
+from edgetrain.server.state.run_history import find_row
+from edgetrain.server.state.starting import StartedRun, resume_run, start_or_resume
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.player import TASK, Player
 

@@ -4,8 +4,8 @@ import pandas as pd
 import pytest
 from sklearn.datasets import load_breast_cancer
 
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 
 DATA = load_breast_cancer()
 ROWS = pd.DataFrame(DATA.data[:, 20:24], columns=DATA.feature_names[20:24]).assign(label=DATA.target_names[DATA.target])

@@ -15,20 +15,20 @@ import pytest
 import requests
 
 from edgetrain import Deployment, __version__, keys, limits
-from edgetrain.api.devices.get_site_work import FRESH_SECONDS
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.queue import Sighting
+from edgetrain.common.p256 import new_key
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import WAKE_PREFIX, DeviceReport, SiteAnswer, SiteDeclaration, SiteResult, VersionFailure
 from edgetrain.contracts.scopes import written
 from edgetrain.datasets.synthetic.scenes import draw_scene
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.enrolling import enrol_key
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, TransientError
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.fleet.publisher import connect_publisher
-from edgetrain.sdk.reporter import SILENT
-from edgetrain.stores.executions import StepFunctionsExecutions
-from edgetrain.support.p256 import new_key
+from edgetrain.server.api.devices.get_site_work import FRESH_SECONDS
+from edgetrain.storage.executions import StepFunctionsExecutions
 from localcloud.iam.composed import read_observations
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.devices import bring_update, enrolled_device, next_ticket, read_files

@@ -16,9 +16,9 @@ from edgetrain.contracts.drift import ENDPOINT
 from edgetrain.deployment import embedded, process
 from edgetrain.errors import DeploymentFailed, RequestRefused
 from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.fleet.monitoring import MonitoringStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.storage.rows import TableRows
 from localcloud.cloud import IMAGES
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.served import INFERENCE, LABEL_PERSON, Served, processes, under_load

@@ -26,10 +26,10 @@ import pytest
 import requests
 
 from edgetrain import keys
+from edgetrain.common.application.artifacts import DOCKERFILE
+from edgetrain.common.archives import unpack
 from edgetrain.contracts import TaskSpec
-from edgetrain.deployment.artifacts import DOCKERFILE
 from edgetrain.sdk.models.exported_onnx import make_served_files
-from edgetrain.support.archives import unpack
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages
@@ -236,7 +236,7 @@ def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, pho
 
 def test_it_can_read_a_table(image):
     program = (
-        "from pathlib import Path; from edgetrain.tables.reading import Reading, read_table; import edgetrain.tables.dates;"
+        "from pathlib import Path; from edgetrain.inputs.tables.reading import Reading, read_table; import edgetrain.inputs.tables.dates;"
         "print(read_table(Path('body'), Reading(), b'Heat;Line\\n81,5;B\\n').names)"
     )
     done = image.run("-c", program)

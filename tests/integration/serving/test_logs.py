@@ -5,8 +5,8 @@ import pandas as pd
 import pytest
 
 from edgetrain import DataOptions
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 
 TASK, HERTZ = "shaking", {"slow": 1.1, "fast": 4.3}
 

@@ -15,8 +15,8 @@ import requests
 from sklearn.datasets import load_digits
 
 from edgetrain.cli.demos.photographs import photograph
+from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
-from edgetrain.sdk.reporter import SILENT
 from tests.helpers.cloud.player import Player
 from tests.helpers.project import ROOT
 

@@ -9,18 +9,18 @@ import pytest
 import requests
 
 import edgetrain
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.choice import Choice
-from edgetrain.device.device import Device
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
-from edgetrain.device.health import HealthMonitor
-from edgetrain.device.http import UrllibHttp
-from edgetrain.device.identity import read_identity
-from edgetrain.device.models import Models
-from edgetrain.device.queue import Queue
-from edgetrain.device.watching import Watcher
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.health import HealthMonitor
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.clients.device.identity import read_identity
+from edgetrain.clients.device.models import Models
+from edgetrain.clients.device.queue import Queue
+from edgetrain.clients.device.watching import Watcher
+from edgetrain.models.inference.self_test import load_tested
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.fakes.coco import jpeg
 from tests.helpers.fakes.trainers import DETECTOR, write_dogs
@@ -83,7 +83,7 @@ def test_from_sites_to_cameras(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
             shell.run("models", "rollout", "dogs.py", version)
             camera.sync()
         with monkeypatch.context() as patched:
-            patched.setattr("edgetrain.device.api.find_spec", lambda _: None)
+            patched.setattr("edgetrain.clients.device.api.find_spec", lambda _: None)
             bare.sync()
         assert "run `pip install onnxruntime`" in said[-1]
         assert "install onnxruntime on it" in shell.run("devices", "list").stdout

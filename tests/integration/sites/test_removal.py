@@ -3,13 +3,13 @@
 import pytest
 
 from edgetrain import Deployment
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.clients.device.http import UrllibHttp
+from edgetrain.common.p256 import new_key
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import Invitation
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.enrolling import enrol_key
-from edgetrain.device.http import UrllibHttp
 from edgetrain.errors import ApiRefused, QuorumNotReached, SiteInvalid
-from edgetrain.sdk.reporter import SILENT
-from edgetrain.support.p256 import new_key
 from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.cloud.session import DeployedApi

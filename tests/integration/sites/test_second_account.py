@@ -17,7 +17,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import stack_outputs
 from edgetrain.sdk.sites.documents import SiteLogDocument
 from edgetrain.sdk.sites.owner import open_site
-from edgetrain.stores.failures import code_of
+from edgetrain.storage.failures import code_of
 from tests.account.second import buckets_of
 from tests.account.stacks import cdk_deploy, environment_of
 from tests.helpers.cloud.digit_sites import FILE, TASK, digits, invited, store_digits

@@ -16,12 +16,12 @@ from botocore.exceptions import ClientError
 
 import edgetrain
 from benchmarks.sites import as_simulated
+from edgetrain.clients.shared import layout
+from edgetrain.clients.site.groups import groups_of_numbers
 from edgetrain.datasets.public.hospitals import LABEL, tables
 from edgetrain.errors import DataFileInvalid, PrivacyBudgetSpent, QuorumNotReached, SiteInvalid, SitesFailed
-from edgetrain.owner import layout
 from edgetrain.sdk.cloud.accounts import connect_account, start_account
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.site.groups import groups_of_numbers
 from localcloud.place import FIRST, Place
 from tests.helpers.sites.serving import while_serving
 

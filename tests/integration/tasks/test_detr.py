@@ -9,12 +9,12 @@ import pytest
 from benchmarks.pretrained import measure
 from edgetrain import keys
 from edgetrain.cli.demos.photographs import photograph
-from edgetrain.detection.images import read_image
 from edgetrain.errors import PackageMissing
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.models import converted_detr
 from edgetrain.tasks.builtin import objects
-from edgetrain.tasks.detr import description as detr
+from edgetrain.tasks.pretrained.detr import description as detr
 
 pytestmark = pytest.mark.slow
 

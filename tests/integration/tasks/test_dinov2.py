@@ -10,17 +10,17 @@ from safetensors.numpy import load_file
 
 import edgetrain
 from edgetrain import backbones, keys
-from edgetrain.detection.examples import example_of
+from edgetrain.common.reporter import Notes
 from edgetrain.errors import HubUnavailable, UsageError
-from edgetrain.prediction.onnx_model import load_onnx_runtime
-from edgetrain.runtime.frozen import answers_of
+from edgetrain.inputs.images.resizing import example_of
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.models.runtime.frozen import answers_of
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.reporter import Notes
-from edgetrain.tasks.backbone_table import DINOV2, find_backbones
 from edgetrain.tasks.builtin.objects import golden_image
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.files.job_archive import job_archive, use_archive
-from edgetrain.tasks.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.table import DINOV2, find_backbones
 from edgetrain.tasks.registry import get_task
 
 pytestmark = pytest.mark.slow
@@ -46,7 +46,7 @@ def measure_error(found, wanted):
 @pytest.mark.parametrize(("bits", "tolerance"), [(8, 0.08), (16, 0.005)])
 def test_it_computes_what_transformers_does(bits, tolerance, monkeypatch):
     if bits == 16:
-        monkeypatch.setattr("edgetrain.tasks.dinov2.round_to_grid", lambda kernel: kernel)
+        monkeypatch.setattr("edgetrain.tasks.pretrained.dinov2.round_to_grid", lambda kernel: kernel)
     wanted, image = load_file(BY_TRANSFORMERS), example_of(golden_image(), (112, 168, 3))[0][None].astype(np.float32)
     maps = np.concatenate(backbones.dinov2((112, 168))(image))
     assert measure_error(maps[:, ::5, 1::5], wanted["patches"]) < tolerance
@@ -81,8 +81,8 @@ def test_every_file_has_at_most_two_bytes_for_a_weight_and_computes_the_same(tmp
     from edgetrain.federated.weights import decode
     from edgetrain.tasks.compiler.freezing import freeze
     from edgetrain.tasks.compiler.preparing import prepared
-    from edgetrain.tasks.half_exports import export_saved_model, halve_frozen_graph
-    from edgetrain.tasks.onnx_files import export_graph
+    from edgetrain.tasks.export.half_exports import export_saved_model, halve_frozen_graph
+    from edgetrain.tasks.export.onnx_files import export_graph
 
     backbone = backbones.dinov2(28, blocks=(1,), pooled=True)
     model = keras.Sequential([keras.Input((28, 28, 3)), backbone, keras.layers.Dense(3)])

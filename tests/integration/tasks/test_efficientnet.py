@@ -15,20 +15,20 @@ import edgetrain
 from benchmarks.image_classes import divide_by_class
 from edgetrain import backbones, keys
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
-from edgetrain.detection.examples import example_of
+from edgetrain.common.reporter import Notes
 from edgetrain.errors import HubUnavailable, UsageError
-from edgetrain.rounds.run_loop import execute_run
+from edgetrain.inputs.images.resizing import example_of
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.reporter import Notes
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
-from edgetrain.stores.memory_state_table import MemoryStateTable
-from edgetrain.tasks.backbone_table import EFFICIENTNET
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.tasks.builtin.objects import golden_image
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.job_archive import job_archive
+from edgetrain.tasks.pretrained.table import EFFICIENTNET
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.session import say
 

@@ -6,10 +6,10 @@ import subprocess
 import sys
 
 from edgetrain import keys
+from edgetrain.common.phases import PHASES
 from edgetrain.tasks.compiler import built_programs
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec
-from edgetrain.tasks.phases import PHASES
 from edgetrain.tasks.registry import get_task
 
 HEAVY = ("ai_edge_litert", "keras", "sklearn", "tensorflow")
@@ -29,7 +29,7 @@ def test_tasks_are_listed_without_their_libraries():
 
 
 def test_the_runtime_is_imported_without_litert():
-    assert loaded("import edgetrain.runtime.metrics.evaluation, edgetrain.runtime.training_program") == []
+    assert loaded("import edgetrain.models.runtime.metrics.evaluation, edgetrain.models.runtime.training_program") == []
 
 
 def test_the_trainers_parent_process_has_no_tensorflow():

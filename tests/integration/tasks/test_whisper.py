@@ -9,7 +9,7 @@ from safetensors.numpy import load_file
 import edgetrain
 from edgetrain import backbones
 from edgetrain.errors import HubUnavailable
-from edgetrain.tasks.backbone_table import WHISPER
+from edgetrain.tasks.pretrained.table import WHISPER
 from tests.helpers.sounds import WHISTLES, make_noise, make_whistle, save_sound, write_whistles
 
 pytestmark = pytest.mark.slow

@@ -5,8 +5,8 @@ from urllib.parse import unquote
 
 import pytest
 
-from edgetrain.api.messages import ErrorReply
-from edgetrain.api.refusals import CODES, UPDATES, code_of_update
+from edgetrain.server.api.messages import ErrorReply
+from edgetrain.server.api.refusals import CODES, UPDATES, code_of_update
 from tests.helpers.api.bad_requests import DETECTIONS, ROWS, Row
 from tests.helpers.api.gateway import Api
 

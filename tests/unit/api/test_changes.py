@@ -9,17 +9,17 @@ from typing import Any
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.changes.recording import CHARACTERS, Recorder
-from edgetrain.api.http import CHANGES_TABLE, Request, Response, fresh, utc
-from edgetrain.api.routes import ROUTES
-from edgetrain.api.routes.base import ApiRoute, Function
 from edgetrain.contracts import Contract
 from edgetrain.contracts.changes import Change
+from edgetrain.deployment.handlers import route_entry
 from edgetrain.errors import ApiRefused, TransientError, UsageError
-from edgetrain.lambda_entry import route_entry
 from edgetrain.sdk.users.changes import read_changes
-from edgetrain.stores.changes import ChangeStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.server.api.changes.recording import CHARACTERS, Recorder
+from edgetrain.server.api.http import CHANGES_TABLE, Request, Response, fresh, utc
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.routes.base import ApiRoute, Function
+from edgetrain.server.state.changes import ChangeStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import OPERATOR, Console
 from tests.helpers.api.every_route import BODIES, VALUES, event_of, join
 from tests.helpers.fakes.devices import MemoryTable

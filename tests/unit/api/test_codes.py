@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.http import utc
+from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import EnrolmentRow, InvitedSite
 from edgetrain.errors import ApiRefused, DeviceNotFound
-from edgetrain.fleet.codes import new_code, secret_of
+from edgetrain.federated.fleet.codes import new_code, secret_of
 from edgetrain.sdk.fleet import devices as commands
-from edgetrain.stores.rows import TableRows
-from edgetrain.support.p256 import public_pem
+from edgetrain.server.api.http import utc
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 from tests.helpers.api.every_route import join
 

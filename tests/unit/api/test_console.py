@@ -6,9 +6,9 @@ import pytest
 from jsonschema import Draft202012Validator
 from pydantic.alias_generators import to_snake
 
-from edgetrain.api.http import Request
-from edgetrain.api.routes import ROUTES
-from edgetrain.stores.executions import Execution
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.storage.executions import Execution
 from tests.helpers.api.console import NAMES, OPERATOR, Console
 from tests.helpers.api.contributing import EVENTS
 from tests.helpers.api.openapi import schema_of

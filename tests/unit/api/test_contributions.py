@@ -11,24 +11,24 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from edgetrain import keys, limits
-from edgetrain.api.http import Request
-from edgetrain.api.refusals import CODES
-from edgetrain.api.rounds.add_heartbeat import add_heartbeat
-from edgetrain.api.rounds.add_update import add_update
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import NEW_SECONDS, get_next_task
-from edgetrain.api.runs.list_tasks import list_tasks
 from edgetrain.contracts import ClientPrivacy, ClientSettings, CountedUpdate, Masks, StoredFile, Ticket
 from edgetrain.contracts.learners import LearnerSpec
 from edgetrain.contracts.tickets import RoundsTaken
+from edgetrain.deployment.handlers.route_entry import Route, serve_route
 from edgetrain.errors import RequestRefused, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.formats import Int8
-from edgetrain.lambda_entry.route_entry import Route, serve_route
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows, row_key
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.refusals import CODES
+from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
+from edgetrain.server.api.rounds.add_update import add_update
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import NEW_SECONDS, get_next_task
+from edgetrain.server.api.runs.list_tasks import list_tasks
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.storage.rows import TableRows, row_key
 from tests.helpers.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from edgetrain.api.messages import Prediction
 from edgetrain.errors import ServiceBusy
+from edgetrain.server.api.messages import Prediction
 from tests.helpers.api.bad_requests import AS_JPEG, DETECTIONS, JSON, make_image
 from tests.helpers.api.gateway import Answer, Api
 from tests.helpers.fakes.api import ROWS, FakeImages, detector

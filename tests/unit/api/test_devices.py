@@ -12,18 +12,18 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from edgetrain import limits
-from edgetrain.api.devices.authorise_device import authorise_device
-from edgetrain.api.devices.enrol_device import ID_DIGITS
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.http import Answer
+from edgetrain.clients.device.identity import Identity
+from edgetrain.common.p256 import PrivateKey, new_key, public_pem
 from edgetrain.contracts import DeviceReport, Enrolment, EnrolmentRow
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.http import Answer
-from edgetrain.device.identity import Identity
-from edgetrain.fleet.codes import secret_of
-from edgetrain.fleet.rollouts import is_chosen
-from edgetrain.fleet.tokens import new_token, read_token
-from edgetrain.lambda_entry.route_entry import serve_authoriser
+from edgetrain.deployment.handlers.route_entry import serve_authoriser
+from edgetrain.federated.fleet.codes import secret_of
+from edgetrain.federated.fleet.rollouts import is_chosen
+from edgetrain.federated.fleet.tokens import new_token, read_token
 from edgetrain.sdk.fleet.devices import list_devices
-from edgetrain.support.p256 import PrivateKey, new_key, public_pem
+from edgetrain.server.api.devices.authorise_device import authorise_device
+from edgetrain.server.api.devices.enrol_device import ID_DIGITS
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import API, START, Deployment
@@ -339,7 +339,7 @@ def test_the_golden_events_follow_one_another(cloud: Deployment):
 @pytest.mark.parametrize("name", ["enrol_device", "get_device_model", "add_device_report", "add_device_feedback"])
 def test_a_handler_is_called_after_its_route(name: str):
     handler = (ROOT / "lambdas" / name / "handler.py").read_text()
-    assert handler.startswith(f'"""Route {event_of(name)["routeKey"]}: `edgetrain.api.devices.{name}`.')
+    assert handler.startswith(f'"""Route {event_of(name)["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
 
 
 def test_answers_are_as_they_are_described(cloud: Deployment):

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts.records import VersionAccess
-from edgetrain.stores import version_access
+from edgetrain.server.state import version_access
 from tests.helpers.api.gateway import Api
 
 FILES = {keys.WEIGHTS_FILE: b"weights"}

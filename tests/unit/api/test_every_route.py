@@ -12,22 +12,22 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
-from edgetrain.api.devices.add_site_answer import add_site_answer
-from edgetrain.api.devices.declare_site import declare_site
-from edgetrain.api.devices.get_site_work import get_site_work
-from edgetrain.api.devices.remove_site import remove_site
-from edgetrain.api.rounds.add_evaluation import add_evaluation
-from edgetrain.api.rounds.add_heartbeat import add_heartbeat
-from edgetrain.api.rounds.add_update import add_update
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
-from edgetrain.api.runs.list_tasks import list_tasks
 from edgetrain.contracts import SiteAnswer, SiteJob, SiteOutcome, SiteRow, SiteTerms
-from edgetrain.lambda_entry.route_entry import Route, serve_route
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows
+from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.server.api.devices.add_site_answer import add_site_answer
+from edgetrain.server.api.devices.declare_site import declare_site
+from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.devices.remove_site import remove_site
+from edgetrain.server.api.rounds.add_evaluation import add_evaluation
+from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
+from edgetrain.server.api.rounds.add_update import add_update
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.api.runs.list_tasks import list_tasks
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 from tests.helpers.api.contributing import START, Cloud
 from tests.helpers.api.every_route import BODIES, FOR_DEVICES, GOLDEN, OPERATIONS, SITE, VALUES, event_of

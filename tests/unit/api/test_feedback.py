@@ -4,11 +4,11 @@ from uuid import UUID
 
 import pytest
 
-from edgetrain.api.images.send_feedback import add_feedback, correction_of
-from edgetrain.api.messages import FeedbackList, FeedbackReceipt, FeedbackShown
 from edgetrain.contracts import Feedback
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS
+from edgetrain.server.api.images.send_feedback import add_feedback, correction_of
+from edgetrain.server.api.messages import FeedbackList, FeedbackReceipt, FeedbackShown
 from tests.helpers.api.bad_requests import DETECTIONS, JSON, b64, feedback, make_image, sent
 from tests.helpers.api.gateway import NOW, Answer, Api
 from tests.helpers.fakes.images import exif, jpeg, png

@@ -6,9 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.devices.get_site_work import get_site_work
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.contributions import sender_of
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.clients.device.queue import Sighting
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import (
     Availability,
     CheckIn,
@@ -21,9 +22,6 @@ from edgetrain.contracts import (
     SiteResult,
     SiteTerms,
 )
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.enrolling import enrol_key
-from edgetrain.device.queue import Sighting
 from edgetrain.errors import (
     ApiRefused,
     DeviceRefused,
@@ -36,9 +34,11 @@ from edgetrain.errors import (
 from edgetrain.sdk.fleet import devices as commands
 from edgetrain.sdk.fleet.participants import restore
 from edgetrain.sdk.sites.asking import choose_sites
-from edgetrain.stores.fleet.site_work import hand_out
-from edgetrain.stores.rows import row_item
-from edgetrain.support.p256 import new_key
+from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.contributions import sender_of
+from edgetrain.server.state.fleet.site_work import hand_out
+from edgetrain.storage.rows import row_item
 from tests.helpers.api.console import JOINED, Console
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.images import jpeg

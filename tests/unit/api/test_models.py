@@ -8,10 +8,10 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.api.messages import Download, Labels, Versions
-from edgetrain.api.models.get_latest_model import names
 from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, TransientError
+from edgetrain.server.api.messages import Download, Labels, Versions
+from edgetrain.server.api.models.get_latest_model import names
 from tests.helpers.api.gateway import FIRST_LABELS, NOW, Api
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.programs import SPEC

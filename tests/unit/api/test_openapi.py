@@ -8,9 +8,9 @@ from urllib.parse import urljoin
 import pytest
 from jsonschema import Draft202012Validator
 
-from edgetrain.api.openapi import document, text_of
-from edgetrain.api.openapi_errors import GATEWAY
-from edgetrain.api.refusals import CODES
+from edgetrain.server.api.openapi import document, text_of
+from edgetrain.server.api.openapi_errors import GATEWAY
+from edgetrain.server.api.refusals import CODES
 from tests.helpers.api.bad_requests import JSON, ROWS, Row, make_image
 from tests.helpers.api.gateway import Api, template_of
 from tests.helpers.api.openapi import OPENAPI, operations, resolved, schema_of

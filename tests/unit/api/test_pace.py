@@ -15,15 +15,15 @@ import pytest
 
 from benchmarks import fleet_price
 from edgetrain import keys, limits
-from edgetrain.api.devices.get_device_model import get_device_model
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.contributions import Rounds
-from edgetrain.api.rounds.get_next_task import get_next_task
-from edgetrain.api.rounds.pacing import Pace
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import RequestRefused
-from edgetrain.fleet.pace import COUNTED_SECONDS, MIN_RATE, MODELS, SAMPLE, UNKNOWN_TASK, Census
-from edgetrain.fleet.sleep import compute_waking_seconds
+from edgetrain.federated.fleet.pace import COUNTED_SECONDS, MIN_RATE, MODELS, SAMPLE, UNKNOWN_TASK, Census
+from edgetrain.federated.fleet.sleep import compute_waking_seconds
+from edgetrain.server.api.devices.get_device_model import get_device_model
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.api.rounds.pacing import Pace
 from tests.helpers.api.contributing import BROWSER
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 from tests.helpers.fakes.stores import MemoryTickets

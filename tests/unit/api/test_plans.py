@@ -5,25 +5,25 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.runs import watched_rounds
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.run import check_plan
 from edgetrain.contracts import ClientSettings, FedSgd, ProgramPointer, RunDefaults, TaskSpec, TensorSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import PermanentError, UsageError
-from edgetrain.history.reading import read_facts
-from edgetrain.history.redaction import redact_run
-from edgetrain.reporting import planning
-from edgetrain.reporting.costs import cost_of
-from edgetrain.runtime.labels import CHECKS
+from edgetrain.models.runtime.labels import CHECKS
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.base import read_record
-from edgetrain.stores.current_task import file_of
-from edgetrain.stores.executions import Execution
-from edgetrain.stores.run_context import StoredContext
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.api.runs import watched_rounds
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.history.redaction import redact_run
+from edgetrain.server.reports import planning
+from edgetrain.server.reports.costs import cost_of
+from edgetrain.server.state.current_task import file_of
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.run import check_plan
+from edgetrain.storage.base import read_record
+from edgetrain.storage.executions import Execution
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split
@@ -293,6 +293,6 @@ def test_named_cohorts_are_left_out(console: Console) -> None:
 
 def test_a_run_has_details_before_its_row_is_written(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
     console.world.start(rounds=4, clients_per_round=2)
-    monkeypatch.setattr("edgetrain.api.runs.get_run_details.find_row", lambda *_: None)
+    monkeypatch.setattr("edgetrain.server.api.runs.get_run_details.find_row", lambda *_: None)
     found = console.ask("GET", f"/runs/{RUN}/details").json
     assert (found["input"]["rounds"], found["cost"]["rounds"], found["report"]) == (4, 0, None)

@@ -8,11 +8,11 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from edgetrain import limits
-from edgetrain.api import samples
-from edgetrain.api.predictions.messages import PredictionRequest, ServedTask
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.errors import ServiceBusy
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.server.api import samples
+from edgetrain.server.api.predictions.messages import PredictionRequest, ServedTask
 from tests.helpers.api.bad_requests import AS_JPEG, JSON, sent
 from tests.helpers.api.gateway import Answer, Api
 from tests.helpers.api.openapi import schema_of

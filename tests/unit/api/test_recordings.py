@@ -21,15 +21,15 @@ from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Arrays, Sound, Windows
 from edgetrain.inputs.logs import encode, reader
-from edgetrain.judging.interface_changes import describe_change
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.raw_inputs import complete_spec
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.inputs.tables import pieces
+from edgetrain.models.evaluation.interface_changes import describe_change
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.raw_inputs import complete_spec
+from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
 from edgetrain.sdk.models.predictions import predict_in_batches
-from edgetrain.stores.live_comparison import convert_inputs
-from edgetrain.tables import pieces
+from edgetrain.server.state.live_comparison import convert_inputs
 from tests.helpers.api.bad_requests import sent
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.images import jpeg

@@ -5,16 +5,16 @@ import json
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.http import Request
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.api.models.list_model_versions import list_model_versions
-from edgetrain.central_steps.serve_version import serve_version
 from edgetrain.contracts import VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.contracts.quality import lineage_of
 from edgetrain.errors import PromotionFailed, RequestRefused
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.promotions import Promotions
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.models.list_model_versions import list_model_versions
+from edgetrain.server.central.serve_version import serve_version
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
 from tests.helpers.api.console import Console
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.federation import ARN

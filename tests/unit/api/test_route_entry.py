@@ -14,13 +14,13 @@ from botocore.exceptions import NoCredentialsError
 from pydantic.alias_generators import to_snake
 
 from edgetrain import errors
-from edgetrain.api.refusals import CODES
-from edgetrain.api.routes import ROUTES, routes_by_function
-from edgetrain.api.routes.base import Function
-from edgetrain.lambda_entry import route_entry as entry
-from edgetrain.lambda_entry.stores import Stores
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.incoming_images import S3ImageStore
+from edgetrain.deployment.handlers import route_entry as entry
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.api.refusals import CODES
+from edgetrain.server.api.routes import ROUTES, routes_by_function
+from edgetrain.server.api.routes.base import Function
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.incoming_images import S3ImageStore
 from tests.helpers.api.bad_requests import DETECTIONS, JSON, make_image
 from tests.helpers.api.console import NAMES
 from tests.helpers.api.gateway import Api, event_of
@@ -67,7 +67,7 @@ def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     assert answer.headers["X-Content-Type-Options"] == "nosniff"
     about = (ROOT / "lambdas" / FOLDERS[path.stem] / "handler.py").read_text().partition("\n")[0]
     assert about.startswith('"""Route')
-    assert event["routeKey"] in about.partition(": `edgetrain.api.")[0]
+    assert event["routeKey"] in about.partition(": `edgetrain.server.api.")[0]
 
 
 @pytest.mark.parametrize("is_base64", [True, False])
@@ -140,7 +140,7 @@ def test_a_name_that_is_missing_in_the_environment_fails_the_cold_start() -> Non
 
 def test_stores_are_created_on_first_use_and_share_their_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     created = []
-    monkeypatch.setattr("edgetrain.lambda_entry.stores.client", lambda service, _: created.append(service))
+    monkeypatch.setattr("edgetrain.deployment.handlers.stores.client", lambda service, _: created.append(service))
     stores = Stores({"RUNS_BUCKET": "r", "MODELS_BUCKET": "m"})
     assert created == []
     assert (stores.runs.bucket, stores.models.bucket, created) == ("r", "m", ["s3"])
@@ -230,7 +230,9 @@ def test_a_cold_start_imports_nothing_heavy() -> None:
     training = ["plan_run"]
     others = modules_of(sorted({FOLDERS[path.stem] for path in EVENTS} - {*decoding, *checking, *training}))
     assert not {"numpy", "PIL", "safetensors", "ai_edge_litert", "tensorflow", "aws_cdk", "typer"} & others
-    assert not {"PIL", "ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.runtime"} & modules_of(checking)
+    assert not {"PIL", "ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.models.runtime"} & modules_of(
+        checking
+    )
     detecting = modules_of(decoding)
     assert {"numpy", "PIL"} <= detecting
-    assert not {"ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.runtime"} & detecting
+    assert not {"ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.models.runtime"} & detecting

@@ -7,10 +7,6 @@ from datetime import UTC, datetime
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.runs import watched_rounds
-from edgetrain.api.runs.messages import RunList, RunPrivacy, Waiting, WatchedRun
-from edgetrain.api.runs.reasons import OTHERS, UNKNOWN, reason_of
-from edgetrain.api.runs.status import ASKING_SECONDS, RUNNING_SECONDS
 from edgetrain.contracts import (
     ClosedRound,
     EvaluatedRound,
@@ -27,10 +23,14 @@ from edgetrain.contracts import (
     SiteTerms,
     TicketRow,
 )
-from edgetrain.history.redaction import LEFT_OUT
-from edgetrain.stores.base import read_record, write_record
-from edgetrain.stores.executions import Execution
-from edgetrain.stores.fleet.tickets import Opened
+from edgetrain.server.api.runs import watched_rounds
+from edgetrain.server.api.runs.messages import RunList, RunPrivacy, Waiting, WatchedRun
+from edgetrain.server.api.runs.reasons import OTHERS, UNKNOWN, reason_of
+from edgetrain.server.api.runs.status import ASKING_SECONDS, RUNNING_SECONDS
+from edgetrain.server.history.redaction import LEFT_OUT
+from edgetrain.server.state.fleet.tickets import Opened
+from edgetrain.storage.base import read_record, write_record
+from edgetrain.storage.executions import Execution
 from tests.helpers.api.bad_requests import JSON
 from tests.helpers.api.gateway import Answer, Api
 from tests.helpers.fakes.federation import ARN, DIGEST, PlayedRun, names

@@ -6,15 +6,15 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
-from edgetrain.api.devices.add_site_answer import add_site_answer
-from edgetrain.api.devices.declare_site import declare_site
-from edgetrain.api.devices.get_site_work import get_site_work
-from edgetrain.api.devices.remove_site import remove_site
 from edgetrain.contracts import DeviceRow, SiteJob, SiteOutcome, SiteRow, SiteTerms
-from edgetrain.lambda_entry.route_entry import Route, serve_route
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.deployment.handlers.route_entry import Route, serve_route
+from edgetrain.server.api.devices.add_site_answer import add_site_answer
+from edgetrain.server.api.devices.declare_site import declare_site
+from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.devices.remove_site import remove_site
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.api.contributing import EVENTS
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import MemoryTable
@@ -29,7 +29,7 @@ def event_of(name: str) -> Any:
 def status_of(name: str, route: Route) -> int:
     event = event_of(name)
     handler = (EVENTS.parents[2] / "lambdas" / name / "handler.py").read_text()
-    assert handler.startswith(f'"""Route {event["routeKey"]}: `edgetrain.api.devices.{name}`.')
+    assert handler.startswith(f'"""Route {event["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
     event["requestContext"]["authorizer"]["lambda"]["token"] += name  # each change has its own token
     return int(serve_route(route)(event, FakeContext())["statusCode"])
 

@@ -5,14 +5,14 @@ import json
 import pytest
 
 from edgetrain import keys
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.clients.device.offers import verify_offer, verify_offered_order
+from edgetrain.common.p256 import is_signed, new_key
 from edgetrain.contracts import DeviceModel
 from edgetrain.contracts.records import RunPromotion, VersionAccess
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.enrolling import enrol_key
-from edgetrain.device.offers import verify_offer, verify_offered_order
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest
-from edgetrain.support.p256 import is_signed, new_key
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.devices import API, Deployment

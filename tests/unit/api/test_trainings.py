@@ -5,8 +5,8 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.contracts import TrainingRecord
 from edgetrain.contracts.deletions import DeletionMark
-from edgetrain.stores.base import read_record, write_record
-from edgetrain.stores.executions import Execution
+from edgetrain.storage.base import read_record, write_record
+from edgetrain.storage.executions import Execution
 from tests.helpers.api.console import Console
 from tests.helpers.reports.trainings import HISTORY, ID, SCORES, Trained, begun, score
 

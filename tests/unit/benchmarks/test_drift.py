@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from benchmarks import drift
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.models.inference.predictor import Predictor
 from tests.helpers.project import ROOT
 
 

@@ -6,11 +6,11 @@ import pandas as pd
 import pytest
 from keras import layers
 
-from edgetrain.carrying.carry import Carry, plan_carry
-from edgetrain.carrying.layers import CannotCarry
 from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec, TensorSpec
+from edgetrain.inputs.tables.table import table_of_frame
+from edgetrain.models.warm_start.carry import Carry, plan_carry
+from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.tables import Category, Columns, Date, Number
-from edgetrain.tables.table import table_of_frame
 from edgetrain.tasks.builtin.detection import answer_layer
 from edgetrain.tasks.compiler.frozen_prefix import halves_of
 from edgetrain.tasks.compiler.planning import plan_of

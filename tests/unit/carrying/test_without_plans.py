@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.carrying.carry import plan_carry
-from edgetrain.carrying.layers import CannotCarry
-from edgetrain.checks.run import check_plan
 from edgetrain.contracts import TABLE_COLUMNS, RunRecord, TaskSpec
 from edgetrain.federated.weights import decode
+from edgetrain.models.warm_start.carry import plan_carry
+from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.sdk.runs.planning import check_as_caller
-from edgetrain.stores.run_context import StoredContext
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.validation.run import check_plan
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program, put_version
@@ -75,7 +75,7 @@ def test_a_run_begins_with_the_same_carried_weights_after_an_interrupted_start(s
     put_program(stores, "p2", 2, SPEC.model_copy(update={"labels": ("yes", "no")}))
     planned = check_plan(StoredContext(stores, None), {"task": "toy", **given}).run.carried
     with monkeypatch.context() as patched:
-        patched.setattr("edgetrain.rounds.start_run._put_initial_model", lambda *_: None)
+        patched.setattr("edgetrain.server.rounds.start_run._put_initial_model", lambda *_: None)
         federation.start(**given)
     put_program(stores, "p3")
     federation.start(**given)

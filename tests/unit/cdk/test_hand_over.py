@@ -34,7 +34,7 @@ def test_the_first_execution_waits_for_one_after_the_other_and_publishes(bench: 
 
 
 def test_a_part_that_fails_fails_the_run(bench: Bench) -> None:
-    """`edgetrain.rounds.fail_run` converts FailRun's input to one error and one message, in both executions."""
+    """`edgetrain.server.rounds.fail_run` converts FailRun's input to one error and one message, in both executions."""
     rounds = Rounds(bench, rounds=4, share=2)
 
     def seal(request: Any) -> Any:

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 import pytest
 
 from edgetrain import keys
-from edgetrain.central_steps.start_training import Platform, start_training
 from edgetrain.contracts import StartedTraining, StartTrainingRequest
 from edgetrain.federated import weights
-from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data.task_data import import_data
-from edgetrain.stores.central.promotions import Promotions
+from edgetrain.server.central.start_training import Platform, start_training
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import ARN, PLATFORM, MemoryFeedback, listed, packed

@@ -6,10 +6,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.central_steps.ending import fail_training, reject_model
-from edgetrain.central_steps.promote_model import promote_model
-from edgetrain.central_steps.register_model import register_model
-from edgetrain.central_steps.score_model import score_model
 from edgetrain.contracts import (
     FailTrainingRequest,
     Manifest,
@@ -21,8 +17,12 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
-from edgetrain.judging.comparison import decide_promotion
-from edgetrain.runtime.frozen import Measured
+from edgetrain.models.evaluation.comparison import decide_promotion
+from edgetrain.models.runtime.frozen import Measured
+from edgetrain.server.central.ending import fail_training, reject_model
+from edgetrain.server.central.promote_model import promote_model
+from edgetrain.server.central.register_model import register_model
+from edgetrain.server.central.score_model import score_model
 from tests.helpers.central import ARN
 from tests.helpers.fakes.sagemaker import ENDPOINT
 
@@ -233,11 +233,11 @@ def test_an_execution_that_names_anothers_training_does_not_end_it(central, erro
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
     spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
     measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
-    monkeypatch.setattr("edgetrain.central_steps.score_model.measure", lambda *_: measured)
+    monkeypatch.setattr("edgetrain.server.central.score_model.measure", lambda *_: measured)
     monkeypatch.setattr(
-        "edgetrain.central_steps.score_model._examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
+        "edgetrain.server.central.score_model._examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
     )
-    monkeypatch.setattr("edgetrain.central_steps.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
+    monkeypatch.setattr("edgetrain.server.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
     assert ("a constant box in every image has 0.6200" in found.why) != is_good_enough

@@ -2,13 +2,13 @@
 
 import pytest
 
-from edgetrain.checks.combinations import CONFLICTS, Draft, check_combinations
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
 from edgetrain.contracts.learners import LearnerSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import EdgetrainError
+from edgetrain.server.validation.combinations import CONFLICTS, Draft, check_combinations
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.unused import notes_on_unused
 from tests.helpers.fakes.programs import SPEC
 from tools import combinations, pages
 

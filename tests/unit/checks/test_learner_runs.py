@@ -6,21 +6,21 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import ClientError
 
-from edgetrain.central_steps.start_training import _of_program
-from edgetrain.checks.resuming import check_resumable
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import ClientOverrides, RunInput, StrategySettings, TrainingInput
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.reporting.reproduce import federate_command, nested
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import settle_masks
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
-from edgetrain.stores.current_task import read_index
-from edgetrain.stores.run_history import read_run_record
-from edgetrain.support.p256 import new_key
+from edgetrain.server.central.start_training import _of_program
+from edgetrain.server.reports.reproduce import federate_command, nested
+from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.validation.resuming import check_resumable
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_data, put_program
 from tests.helpers.rounds.privacy import world

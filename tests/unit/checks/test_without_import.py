@@ -6,11 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import AT_SITES, Availability, CheckIn, DeviceRow, RunRecord
 from edgetrain.errors import DataNotFound, InvalidRunInput, NotDeployed, PermanentError, QuorumNotReached, UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.rounds.participants.base import CollectedUpdates
-from edgetrain.rounds.participants.devices import Devices
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.runs.reachable import check_reachable
@@ -18,7 +17,8 @@ from edgetrain.sdk.tasks import building
 from edgetrain.sdk.tasks.changes import task_in_use
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
-from edgetrain.support.p256 import new_key
+from edgetrain.server.rounds.participants.base import CollectedUpdates
+from edgetrain.server.rounds.participants.devices import Devices
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.registry import get_task
 from tests.helpers.api.console import Console
@@ -156,7 +156,7 @@ def test_no_device_has_to_be_enrolled_for_functions_browsers_or_a_run_that_exist
 def test_a_run_of_a_trainer_says_if_it_will_have_no_metrics(
     world: Federation, monkeypatch: pytest.MonkeyPatch, options: dict, is_told: bool
 ) -> None:
-    monkeypatch.setattr("edgetrain.stores.current_task.has_trainer", lambda *_: True)
+    monkeypatch.setattr("edgetrain.server.state.current_task.has_trainer", lambda *_: True)
     session = session_of(world)
     session.check_task = lambda _: None
     check_changes(session, compose("toy", {"devices": 2, **options}))

@@ -7,11 +7,11 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.api.runs.watched_rounds import WatchedRounds
 from edgetrain.contracts import Manifest, RunRecord
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.comparison import comparison
-from edgetrain.stores.base import read_record
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.comparison import comparison
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.federation import DIGEST, PlayedRun
 from tests.helpers.fakes.reading import MEAN, numbers_in
 from tests.helpers.reports.runs import made

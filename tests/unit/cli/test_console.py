@@ -10,8 +10,8 @@ from edgetrain import errors
 from edgetrain.cli import application, console, failures, interrupts
 from edgetrain.cli.plain_console import PlainConsole
 from edgetrain.cli.steps import Steps
-from edgetrain.support.installation import install_command
-from edgetrain.text.printable import printable
+from edgetrain.common.installation import install_command
+from edgetrain.common.text.printable import printable
 
 
 @pytest.mark.parametrize(

@@ -12,9 +12,9 @@ from edgetrain.cli.browser import _film
 from edgetrain.cli.demos import photographs
 from edgetrain.cli.demos import see as demo_see
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS
+from edgetrain.common.installation import install_command
 from edgetrain.errors import DeploymentFailed
 from edgetrain.sdk.detection.api_client import Reply
-from edgetrain.support.installation import install_command
 
 LABELS = ["Person", "Cat", "Coffee cup"]
 
@@ -146,7 +146,7 @@ def test_the_browsers_driver_is_only_required_if_there_is_a_browser(edgetrain_, 
 
 def test_photographs_are_jpeg_files_of_even_sides():
     """The video format of the fake camera requires this."""
-    from edgetrain.detection.images import read_image
+    from edgetrain.inputs.images.decoding import read_image
 
     first = read_image(photographs.photograph("astronaut"))
     assert (first.media_type, first.width % 2, first.height % 2) == ("image/jpeg", 0, 0)

@@ -7,8 +7,8 @@ from PIL import Image, ImageDraw, ImageFont
 import edgetrain.sdk.cloud.outputs
 import edgetrain.sdk.detection.api_client
 import edgetrain.sdk.users.tokens
-from edgetrain.detection import drawing
 from edgetrain.errors import ApiUnavailable
+from edgetrain.models.detection import drawing
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from tests.helpers.fakes.detections import FakeApi
 from tests.helpers.fakes.images import exif, file_of, gradient, jpeg

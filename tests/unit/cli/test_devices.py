@@ -14,18 +14,18 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.cli import confirming, console
+from edgetrain.clients.device import starting
+from edgetrain.clients.device.keeping import KeepOptions
+from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import Availability, CheckIn
 from edgetrain.contracts.drift import ENDPOINT, ReceivedCounts
-from edgetrain.device import starting
-from edgetrain.device.keeping import KeepOptions
-from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DataFileInvalid
-from edgetrain.operations.watch_fleet import watch_fleet
-from edgetrain.prediction.made_up_inputs import make_self_test
+from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.models.documents import ModelVersion
-from edgetrain.support.cores import usable_cores
-from edgetrain.support.p256 import public_pem
+from edgetrain.server.operations.watch_fleet import watch_fleet
 from tests.helpers.cli.devices import cloud
 from tests.helpers.fakes.counts import build_counts, build_part
 from tests.helpers.fakes.devices import API, Deployment

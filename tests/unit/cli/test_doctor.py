@@ -13,11 +13,11 @@ import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
 from edgetrain.cli.doctor import account, machine
-from edgetrain.deployment import places
+from edgetrain.common.application import places
+from edgetrain.common.installation import install_command
 from edgetrain.errors import UsageError
 from edgetrain.sdk import documents
 from edgetrain.sdk.cloud.outputs import STACKS
-from edgetrain.support.installation import install_command
 
 REGION = "eu-central-1"
 TRAINING = {"QuotaName": "ml.m5.xlarge for training job usage", "Value": 15.0}

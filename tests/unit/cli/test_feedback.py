@@ -12,7 +12,7 @@ from PIL import Image
 import edgetrain.sdk.feedback.access
 from edgetrain.cli import cloud
 from edgetrain.errors import ObjectsInvalid, UsageError
-from edgetrain.stores.central.feedback import FeedbackStore
+from edgetrain.server.state.central.feedback import FeedbackStore
 from tests.helpers.fakes.feedback import FakeFeedback, waiting_feedback
 from tests.helpers.fakes.images import gradient, jpeg
 

@@ -9,7 +9,7 @@ from rich.console import Console
 from edgetrain.cli.display import following
 from edgetrain.sdk.runs.following import RunProgress, RunWatcher
 from edgetrain.sdk.runs.records import read_run
-from edgetrain.stores.starting import StartedRun
+from edgetrain.server.state.starting import StartedRun
 from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
 

@@ -7,9 +7,9 @@ import sys
 import pytest
 import typer
 
-from edgetrain.checks.run_options import RUN_TOPICS
 from edgetrain.cli.app import CONTENTS, app
 from edgetrain.errors import UsageError
+from edgetrain.server.validation.run_options import RUN_TOPICS
 
 HEAVY = ("boto3", "botocore", "numpy", "pydantic", "tensorflow", "keras", "moto", "aws_cdk", "matplotlib", "sklearn")
 ROOT = typer.main.get_command(app)

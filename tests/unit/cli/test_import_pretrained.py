@@ -12,9 +12,9 @@ from edgetrain import keys
 from edgetrain.contracts import DetectorInput, DetectorSpec, ServedPointer
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.models import pretrained
-from edgetrain.stores.base import find_record
-from edgetrain.tasks.detr import description as detr
-from edgetrain.tasks.detr.conversion import convert
+from edgetrain.storage.base import find_record
+from edgetrain.tasks.pretrained.detr import description as detr
+from edgetrain.tasks.pretrained.detr.conversion import convert
 from tests.helpers.fakes.detr import tiny_weights
 from tests.helpers.fakes.hub import Hub
 from tests.helpers.fakes.sagemaker import ENDPOINT, Bucket, SageMaker

@@ -8,7 +8,7 @@ from edgetrain.contracts.estimates import PrivacyPlan
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.sdk.privacy.documents import PrivacyDocument
 from edgetrain.sdk.runs.comparing import Settings, compare
-from edgetrain.stores.base import write_record
+from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import ARN, CREATED, PlayedRun, play
 
 

@@ -8,7 +8,7 @@ import pytest
 from edgetrain.sdk.runs import documents as run_documents
 from edgetrain.sdk.runs.records import read_run, stop_run
 from edgetrain.sdk.runs.results import Result
-from edgetrain.stores.starting import resume_run
+from edgetrain.server.state.starting import resume_run
 from tests.helpers.fakes.federation import PlayedRun, play
 from tests.helpers.fakes.programs import SPEC
 

@@ -7,9 +7,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.deployment.restored_copies import STAMP_TIME, warn_if_restored
-from edgetrain.operations.run_schedules import run_schedules
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.schedules import acting, setting
+from edgetrain.server.operations.run_schedules import run_schedules
 from tests.helpers.fakes.schedules import Scheduled
 
 WEEKLY = "toy --every 7d --monthly-dollars 5"

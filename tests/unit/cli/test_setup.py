@@ -7,7 +7,6 @@ import pytest
 
 import edgetrain.sdk.cloud.federation
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.errors import BuildFailed
 from edgetrain.sdk.cloud import setup
 from edgetrain.sdk.documents import SetupDocument
@@ -15,7 +14,8 @@ from edgetrain.sdk.fleet import upgrading
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.sdk.users import accounts as users
-from edgetrain.stores.current_task import find_index
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.validation.inputs import parse_input
 from edgetrain.tasks.builtin.digits import Digits
 from tests.helpers.cli.programs import _no_tensorflow, built, model_in_use
 from tests.helpers.fakes.federation import play

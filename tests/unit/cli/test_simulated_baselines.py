@@ -9,8 +9,8 @@ from safetensors.numpy import load_file
 
 import edgetrain
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
-from edgetrain.runtime.metrics import evaluation
-from edgetrain.runtime.metrics.tallies import tally_answers, tally_size
+from edgetrain.models.runtime.metrics import evaluation
+from edgetrain.models.runtime.metrics.tallies import tally_answers, tally_size
 from edgetrain.sdk.simulation.baselines import rows
 from edgetrain.sdk.simulation.baselines.differences import compare_tallies, count_gains
 

@@ -13,27 +13,27 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.checks.data_and_program import check_belong
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.sources import StandardInput
+from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import SiteData
 from edgetrain.datasets.class_folders import ClassFolders
 from edgetrain.datasets.class_layout import ClassFiles, find_layout
 from edgetrain.datasets.growth import find_class_growth
-from edgetrain.datasets.known_sides import TEST, TRAINING, KnownSides, make_entries
-from edgetrain.device.data import DataFolder
-from edgetrain.device.sources import StandardInput
+from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, KnownSides, make_entries
+from edgetrain.datasets.kinds import Proposal
 from edgetrain.errors import DataFileInvalid, TaskChanged
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.inputs.base import CLASS_FOLDER_OPTIONS, FileFormat, InputKind, InputSettings
 from edgetrain.inputs.examples import ExampleBatch
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.registry import KINDS
-from edgetrain.inputs.training import Proposal
-from edgetrain.owner.data import read_examples
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_body
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_body
 from edgetrain.sdk.data.side_history import KEPT, OTHER_SETTINGS, SideHistory
 from edgetrain.sdk.data.stored_sides import find_sides
-from edgetrain.stores.current_task import read_index
+from edgetrain.server.state.current_task import read_index
+from edgetrain.server.validation.data_and_program import check_belong
 from edgetrain.tasks.example_identity import hash_rows
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.images import jpeg
@@ -116,8 +116,8 @@ MODULES = {
     "beads.spec": {"Beads": Beads},
     "beads.encode": {"encode_file": lambda settings, file, origin: iter([BeadCutter(settings).feed(file.read())])},
     "beads.follow": {"make_follower": BeadFollower},
-    "beads.propose": {"propose_task": propose_task},
-    "beads.source": {
+    "edgetrain.datasets.beads.propose": {"propose_task": propose_task},
+    "edgetrain.datasets.beads.source": {
         "FILES": BeadFolders.files,
         "open_source": lambda task, folder: BeadFolders(task, folder.path, folder.options),
         "find_growth": lambda task, folder: find_class_growth(task, folder, BeadFolders.files),

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain.sdk import documents
 from edgetrain.sdk.runs.trainings import Trainings
-from edgetrain.stores.central.jobs import SageMakerJobs
+from edgetrain.server.state.central.jobs import SageMakerJobs
 from tests.helpers.fakes.federation import MemoryExecutions
 from tests.helpers.reports.reading_html import parse
 from tests.helpers.reports.trainings import ID, begun, promoted

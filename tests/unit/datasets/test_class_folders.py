@@ -6,10 +6,10 @@ from PIL import Image
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.images.class_folders import IMAGE_FILES, ImageClassFolders
 from edgetrain.datasets.opening import FolderOptions
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.images.class_folders import IMAGE_FILES, ImageClassFolders
 from tests.helpers.fakes.tasks import edited
 
 COLOURS = {"red": (255, 0, 0), "Blue": (0, 0, 255)}

@@ -10,10 +10,10 @@ from edgetrain import limits
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import ImageSource
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import MAX_EXAMPLES
-from edgetrain.detection.images import read_image
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.data.options import DataOptions
+from edgetrain.inputs.images.decoding import read_image
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.registry import get_task

@@ -5,11 +5,11 @@ import pandas as pd
 import pytest
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.tabular.survey import survey_tables
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.sources import choose_hold_out, open_named_tables
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.base import columns_of
 from tests.helpers.fakes.site_data import real

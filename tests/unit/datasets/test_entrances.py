@@ -7,17 +7,17 @@ import sys
 import numpy as np
 import pytest
 
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import SiteData
 from edgetrain.datasets.opening import open_folder
-from edgetrain.device.data import DataFolder
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.registry import list_owner_formats
-from edgetrain.owner.data import read_examples
-from edgetrain.runtime.detector import Detector
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.models import predictions
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.tasks.builtin import objects
 from tests.helpers.data_kinds import (
     DETECTOR,
@@ -178,7 +178,7 @@ def test_a_device_keeps_its_examples_if_a_file_breaks_before_or_after_its_first_
 DEVICE = """
 import pathlib, sys
 from edgetrain.contracts import TaskSpec
-from edgetrain.device.data import DataFolder
+from edgetrain.clients.device.data import DataFolder
 for folder, spec in zip(sys.argv[1::2], sys.argv[2::2]):
     assert len(DataFolder(pathlib.Path(folder), len).examples(TaskSpec.model_validate_json(spec)).x) == 12
 print(*{name.partition(".")[0] for name in sys.modules})

@@ -11,13 +11,13 @@ from edgetrain.datasets.boxes.label_files import TextFiles
 from edgetrain.datasets.boxes.voc_file import read_voc
 from edgetrain.datasets.boxes.voc_layout import match_images
 from edgetrain.datasets.boxes.yolo import YoloFolder
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.images.survey import survey_images
+from edgetrain.datasets.images.task_files import small_image_task_source
 from edgetrain.datasets.opening import FolderOptions
 from edgetrain.datasets.splits import Split, find_split_folders
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.images.class_folders import ImageClassFolders
-from edgetrain.inputs.images.task_files import small_image_task_source
 from tests.helpers.fakes.box_sets import DOG, YOLO, write_files
 from tests.helpers.fakes.coco import things
 from tests.helpers.fakes.tasks import edited

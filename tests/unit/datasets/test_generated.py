@@ -6,11 +6,11 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from edgetrain.common.application.files import bundled_file
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.synthetic import glyphs
 from edgetrain.datasets.synthetic.writers import GeneratedWriters
 from edgetrain.datasets.synthetic.writing_styles import draw_writing_style, write
-from edgetrain.deployment.files import bundled_file
 from edgetrain.errors import PackageMissing, UsageError
 from edgetrain.tasks.registry import get_task
 

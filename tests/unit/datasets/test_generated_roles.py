@@ -5,8 +5,8 @@ from collections import Counter
 import numpy as np
 import pytest
 
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.synthetic.roles import GeneratedRoles
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import UsageError
 from edgetrain.tasks.builtin.plays import lines_of_role
 from edgetrain.tasks.registry import get_task

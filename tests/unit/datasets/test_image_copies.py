@@ -8,7 +8,7 @@ import pytest
 from PIL import Image
 
 from edgetrain.datasets.images.copies import HASH_BYTES, CopyIndex, fingerprint_file, fingerprint_pixels, group_copies
-from edgetrain.detection.images import ORIENTATION, OwnImage, resize
+from edgetrain.inputs.images.decoding import ORIENTATION, OwnImage, resize
 
 
 def photograph(seed: int, size: tuple[int, int] = (403, 301)) -> Image.Image:

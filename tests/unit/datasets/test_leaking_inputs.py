@@ -5,15 +5,15 @@ import pandas as pd
 import pytest
 
 from edgetrain.contracts import TaskOrigin, TensorSpec
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.named_inputs import Inputs
-from edgetrain.datasets.tabular.contradictions import compare_notation
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.tabular.survey import survey_tables
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.tables.contradictions import compare_notation
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.tables import Columns, Date, Number
-from edgetrain.tables.reading import Reading
 from tests.helpers.fakes.tasks import edited
 
 ROWS = np.arange(300)

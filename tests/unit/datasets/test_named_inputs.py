@@ -7,15 +7,15 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import SiteData, TensorSpec
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.tabular.source import TableSource
-from edgetrain.datasets.tabular.survey import survey_tables
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid
-from edgetrain.owner.data import read_examples
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.tasks.changes import upload_build
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program
 from edgetrain.tables import Category, Columns, Number

@@ -7,11 +7,11 @@ import soundfile
 
 from edgetrain.contracts import TaskOrigin, TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.datasets.new_clients import draw_test_clients
+from edgetrain.datasets.holdout.new_clients import draw_test_clients
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Sound, Windows
 from edgetrain.sdk.data.client_data import store_clients
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.data.task_data import make_current
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.fakes.tasks import edited

@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.arrays.client_files import NpzSource
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from tests.helpers.fakes.tables import table_source
 from tests.helpers.fakes.tasks import edited

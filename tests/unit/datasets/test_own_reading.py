@@ -11,12 +11,12 @@ import pytest
 from pydantic import ValidationError
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.datasets.own_reading import read_own
-from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
-from edgetrain.runtime.metrics.tallies import examples_of, metrics_of, tally_of
-from edgetrain.runtime.own_data import OwnData, Reader
-from edgetrain.runtime.trainers.reading import read_again
+from edgetrain.models.runtime.metrics.tallies import examples_of, metrics_of, tally_of
+from edgetrain.models.runtime.own_data import OwnData, Reader
+from edgetrain.models.runtime.trainers.reading import read_again
 from tests.helpers.fakes.reading import built_reader, numbers_in, reading_program
 
 ZERO = {"mean": np.zeros(1, np.float32)}

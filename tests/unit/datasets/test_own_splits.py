@@ -5,8 +5,8 @@ from itertools import groupby
 import pytest
 
 from edgetrain.datasets.boxes.coco import CocoFolder
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import DOG, coco, splits, write_files
 from tests.helpers.fakes.coco import jpeg, things

@@ -9,12 +9,12 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import FedSgd, TaskOrigin
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tabular.survey import survey_tables
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tables import Category, Date, Number
-from edgetrain.tables.survey import Spread
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.tables import table_source, tables_in
 

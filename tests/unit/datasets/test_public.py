@@ -4,10 +4,10 @@ import os
 
 import pytest
 
+from edgetrain.common.reporter import choose_reporter
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.errors import DatasetUnavailable, UsageError
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.reporter import choose_reporter
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import coco, voc, write_files
 from tests.helpers.fakes.public import small_dataset

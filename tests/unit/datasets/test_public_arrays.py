@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.checks.data_and_program import import_command
+from edgetrain.common.reporter import SILENT
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.errors import DatasetUnavailable, UsageError
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.reporter import SILENT
+from edgetrain.server.validation.data_and_program import import_command
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.public_files import make_images, small_files

@@ -7,10 +7,10 @@ import soundfile
 
 from edgetrain.contracts import TaskOrigin, TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.datasets.options import DataOptions
 from edgetrain.federated import weights
 from edgetrain.inputs import Sound, Windows
 from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.data.side_history import OTHER_SETTINGS, SideHistory
 from edgetrain.sdk.data.stored_sides import find_sides
 from tests.helpers.fakes.federation import memory_federation

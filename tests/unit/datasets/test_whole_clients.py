@@ -7,23 +7,23 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TensorSpec
-from edgetrain.datasets.neighbours import Neighbours
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.datasets.whole_clients import ClientChoice
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.findings import findings_in
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.holdout.whole_clients import ClientChoice
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
-from edgetrain.judging.lacking_classes import name_lacking_classes
-from edgetrain.judging.verdicts import verdict_of
-from edgetrain.runtime.metrics.assessing import assess_answers
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.findings import findings_in
+from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data.client_data import store_clients
 from edgetrain.sdk.data.erasure.successors import store_successor
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.sources import open_named_data
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.tables import Columns, Number
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes import coco

@@ -5,11 +5,11 @@ import zipfile
 
 import pytest
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.sources import find_sources
 from edgetrain.deployment.assembly import source_hash
 from edgetrain.deployment.packaging.engine import read_engine
 from edgetrain.deployment.packaging.layers import CACHE, SITE, _code_layer
-from edgetrain.deployment.sources import find_sources
 from edgetrain.deployment.targets import host_target
 from localcloud.deployment import _content
 from stacks.project import PROJECT

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import copies
-from edgetrain.deployment.copies import KEPT, SUMS, cached_application, write_application
+from edgetrain.common.application import copies
+from edgetrain.common.application.copies import KEPT, SUMS, cached_application, write_application
 from edgetrain.errors import UsageError
 
 FILES = {"app.py": b"1", "cdk.json": b"{}", "stacks/edge.py": b"2"}

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import node
+from edgetrain.common.application import node
 from edgetrain.errors import NodeMissing
 
 

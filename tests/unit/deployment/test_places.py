@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import places
-from edgetrain.deployment.copies import SUMS, write_application
+from edgetrain.common.application import places
+from edgetrain.common.application.copies import SUMS, write_application
 from edgetrain.errors import UsageError
 
 

@@ -3,8 +3,8 @@
 import importlib
 
 from edgetrain.contracts import Contract
+from edgetrain.deployment.handlers import descriptions, preloaded
 from edgetrain.deployment.process import settings
-from edgetrain.lambda_entry import descriptions, preloaded
 
 
 def test_a_function_reads_no_description_of_the_usual_services(monkeypatch):

@@ -2,9 +2,9 @@
 
 import pytest
 
-from edgetrain.deployment.sources import ENGINES, find_sources
+from edgetrain.common.application.sources import ENGINES, find_sources
+from edgetrain.common.whole_files import write_files
 from edgetrain.errors import BuildFailed
-from edgetrain.support.whole_files import write_files
 from tests.helpers.project import ROOT
 
 

@@ -5,7 +5,8 @@ import sys
 
 import pytest
 
-from edgetrain.deployment import npm, web_bundle
+from edgetrain.common.application import npm
+from edgetrain.deployment import web_bundle
 from edgetrain.errors import BuildFailed, NodeMissing, UsageError
 
 #: Imitates npm: installs, builds, or fails with a message.

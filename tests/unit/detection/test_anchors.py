@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.contracts import SsdAnchors
-from edgetrain.detection.anchors import cell_shapes, ssd_anchors
+from edgetrain.models.detection.anchors import cell_shapes, ssd_anchors
 from edgetrain.tasks.builtin.objects import DECODER
 
 TWO_MAPS = SsdAnchors(strides=(10, 20), min_scale=0.2, max_scale=0.8, aspect_ratios=(1.0, 4.0))

@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.detection.anchors import ssd_anchors
-from edgetrain.detection.centres import detector_of, read_answer
-from edgetrain.detection.detections import detections_of
-from edgetrain.detection.suppression import average_boxes
 from edgetrain.federated.protocol.features import FEATURES, list_program_features
-from edgetrain.prediction.interfaces import describe_interface
+from edgetrain.models.detection.anchors import ssd_anchors
+from edgetrain.models.detection.centres import detector_of, read_answer
+from edgetrain.models.detection.detections import detections_of
+from edgetrain.models.detection.suppression import average_boxes
+from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task

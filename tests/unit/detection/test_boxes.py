@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
 from edgetrain.contracts import SsdAnchors, SsdDecoder
-from edgetrain.detection.boxes import best_classes, decode_boxes
+from edgetrain.models.detection.boxes import best_classes, decode_boxes
 
 DECODER = SsdDecoder(
     boxes="boxes",

@@ -5,9 +5,9 @@ import math
 import numpy as np
 import pytest
 
-from edgetrain.detection.anchors import ssd_anchors
-from edgetrain.detection.detections import Detection, detections_of
 from edgetrain.errors import ModelDiverged
+from edgetrain.models.detection.anchors import ssd_anchors
+from edgetrain.models.detection.detections import Detection, detections_of
 from tools.golden import SMALL
 
 ANCHORS = ssd_anchors(SMALL.decoder.anchors, 20, 20)

@@ -12,8 +12,8 @@ from hypothesis.extra.numpy import arrays
 from PIL import Image
 
 from edgetrain import limits
-from edgetrain.detection.images import LARGEST_AS_IT_IS, fitting, media_type, read_image, resize, shrink
 from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.decoding import LARGEST_AS_IT_IS, fitting, media_type, read_image, resize, shrink
 from tests.helpers.fakes import images
 from tests.helpers.fakes.images import chunk, exif, file_of, gradient, jpeg, png, segment, with_segments
 

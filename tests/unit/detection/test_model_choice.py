@@ -8,9 +8,9 @@ import pytest
 from skimage import data
 
 from edgetrain.contracts import TrainingDefaults
-from edgetrain.detection.images import resize
-from edgetrain.detection.model_choice import ALIKE, LARGE, PRETRAINED, THUMBNAIL, Survey, choose
-from edgetrain.sdk.data.options import DataOptions
+from edgetrain.datasets.options import DataOptions
+from edgetrain.inputs.images.decoding import resize
+from edgetrain.models.detection.model_choice import ALIKE, LARGE, PRETRAINED, THUMBNAIL, Survey, choose
 from edgetrain.tasks.registry import get_task
 
 

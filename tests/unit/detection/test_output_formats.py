@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from edgetrain.detection.output_formats import find_format, read_candidates, select_detections
 from edgetrain.errors import ModelDiverged
+from edgetrain.models.detection.output_formats import find_format, read_candidates, select_detections
 
 SIZE = (200, 400)
 EXPECTED = [[2, 0.9, 0.25, 0.25, 0.75, 0.75], [0, 0.6, 0.0, 0.0, 0.25, 0.5]]

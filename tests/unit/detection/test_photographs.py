@@ -7,9 +7,9 @@ import pytest
 from PIL import Image
 
 from edgetrain import limits
-from edgetrain.detection.images import read_image
-from edgetrain.detection.photographs import Header, read_header, scale
 from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.inputs.images.photographs import Header, read_header, scale
 from tests.helpers.fakes.images import exif, file_of, gradient, jpeg, segment, with_segments
 
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.detection.baselines import (
+from edgetrain.models.detection.baselines import (
     best_constant,
     constant_boxes,
     constant_metrics,
@@ -11,9 +11,9 @@ from edgetrain.detection.baselines import (
     grid_boxes,
     worse_than_constant,
 )
-from edgetrain.detection.centres import with_mirrored
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.thresholds import counts_of, lowest_doubtful, thresholds_of
+from edgetrain.models.detection.centres import with_mirrored
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.thresholds import counts_of, lowest_doubtful, thresholds_of
 
 LEFT, RIGHT, NOBODY = (0.0, 0.0, 0.25, 0.5), (0.75, 0.0, 1.0, 0.5), (-1, 0, 0, 0, 0, 0)
 

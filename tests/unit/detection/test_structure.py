@@ -4,8 +4,8 @@ import struct
 
 import pytest
 
-from edgetrain.detection.structure import EXIF_BYTES, STRAY_BYTES, essence
 from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.structure import EXIF_BYTES, STRAY_BYTES, essence
 from tests.helpers.fakes.images import (
     PNG_SIGNATURE,
     chunk,

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edgetrain.detection.suppression import overlaps, suppress
+from edgetrain.models.detection.suppression import overlaps, suppress
 
 
 def test_overlap_by_hand():
@@ -33,7 +33,7 @@ def scenes(draw):
 @given(scenes(), st.sampled_from([0.0, 0.25, 0.5]), st.booleans(), st.integers(0, 12), st.integers(1, 12))
 def test_what_stays_and_why_the_others_go(scene, iou, across, limit, block):
     boxes, scores, labels = scene
-    with mock.patch("edgetrain.detection.suppression.BLOCK", block):
+    with mock.patch("edgetrain.models.detection.suppression.BLOCK", block):
         kept = suppress(boxes, scores, labels, iou=iou, across_classes=across, limit=limit)
 
     def rank(index):

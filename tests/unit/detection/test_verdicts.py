@@ -7,14 +7,14 @@ from pycocotools.cocoeval import COCOeval
 
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.quality import Findings, Quality, lineage_of
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.findings import SHOWN, findings_in, spread_rows, worst_images
-from edgetrain.detection.model_choice import LARGE
-from edgetrain.detection.verdicts import percent
-from edgetrain.judging.stronger_model import suggest_stronger_model
-from edgetrain.judging.verdicts import verdict_of, verdict_on
-from edgetrain.runtime.metrics.evaluation import detections_in
-from edgetrain.runtime.metrics.tallies import findings_at, tally_of
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.findings import SHOWN, findings_in, spread_rows, worst_images
+from edgetrain.models.detection.model_choice import LARGE
+from edgetrain.models.evaluation.detectors import percent
+from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
+from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
+from edgetrain.models.runtime.metrics.evaluation import detections_in
+from edgetrain.models.runtime.metrics.tallies import findings_at, tally_of
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.qualities import AQUARIUM, findings, quality
 

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from edgetrain.detection.views import GENTLE, OUTSIDE, STRONG, Strength, Views
-from edgetrain.runtime.signatures import check_objects
+from edgetrain.models.detection.views import GENTLE, OUTSIDE, STRONG, Strength, Views
+from edgetrain.models.runtime.signatures import check_objects
 
 HEIGHT, WIDTH = 80, 120
 BOX = (0.1, 0.3, 0.4, 0.8)

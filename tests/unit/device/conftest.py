@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
 from tests.helpers.devices.machines import Client, Machine
 from tests.helpers.fakes.devices import API, Deployment
 

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from edgetrain.device.background import NICENESS, Background
+from edgetrain.clients.device.background import NICENESS, Background
 from edgetrain.errors import DataFileInvalid
 
 #: Seconds after which a test gives up.

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator
 
 import pytest
 
-from edgetrain.device import cameras
-from edgetrain.device.cameras import HttpCamera, PipedCamera
-from edgetrain.device.inputs import InputImage
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import StandardInput
+from edgetrain.clients.device import cameras
+from edgetrain.clients.device.cameras import HttpCamera, PipedCamera
+from edgetrain.clients.device.inputs import InputImage
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sources import StandardInput
 from edgetrain.errors import ApiUnavailable, InputInvalid, UsageError
 from tests.helpers.fakes.images import jpeg
 from tests.helpers.fakes.predictors import use_matrices

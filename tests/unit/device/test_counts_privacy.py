@@ -8,21 +8,21 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.http import Answer
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sharing import Sharing
+from edgetrain.clients.device.sources import StandardInput
+from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.clients.device.watching import Watcher
+from edgetrain.clients.shared import layout
 from edgetrain.contracts import DeviceReport
 from edgetrain.contracts.drift import Counts, Histogram, Reference
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.device.disk import Disk
-from edgetrain.device.folders import Files
-from edgetrain.device.http import Answer
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sharing import Sharing
-from edgetrain.device.sources import StandardInput
-from edgetrain.device.terms import terms_of_options
-from edgetrain.device.watching import Watcher
 from edgetrain.errors import ApiUnavailable
 from edgetrain.inputs import Sound, Windows
-from edgetrain.owner import layout
-from edgetrain.prediction.made_up_inputs import make_self_test
+from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.sites.device_policy import read_device_terms
 from edgetrain.sdk.sites.owner import open_site
 from edgetrain.tables import Category, Columns, Number

@@ -5,8 +5,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from edgetrain.device.enrolling import join
-from edgetrain.device.identity import IDENTITY_FILE, KEY_FILE, read_identity
+from edgetrain.clients.device.enrolling import join
+from edgetrain.clients.device.identity import IDENTITY_FILE, KEY_FILE, read_identity
 from edgetrain.errors import ApiUnavailable
 from tests.helpers.devices.machines import Machine
 from tests.helpers.fakes.devices import API, Deployment

@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from edgetrain.clients.device.data import DataFolder
 from edgetrain.contracts import SiteData, TensorSpec
 from edgetrain.datasets.boxes import images
-from edgetrain.datasets.train_test_split import StableHoldOut
-from edgetrain.device.data import DataFolder
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
+from edgetrain.datasets.images import class_folders
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.images import class_folders
 from tests.helpers.data_kinds import EXPECTED, KINDS, make_image, pairs
 from tests.helpers.fakes import site_data
 from tests.helpers.fakes.programs import SPEC
@@ -85,9 +85,9 @@ def test_images_that_do_not_fit_into_the_memory_are_refused_before_they_are_deco
     KINDS["yolo"].write(tmp_path)
     spec = site_data.spec_of(KINDS["yolo"].task)
     needed = 2 * len(EXPECTED) * spec.x.size
-    monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: needed)
+    monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: needed)
     assert len(DataFolder(tmp_path, print).examples(spec).x) == len(EXPECTED)
-    monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: needed - 1)
+    monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: needed - 1)
     monkeypatch.delattr(images, "read_image")
     with pytest.raises(DataFileInvalid, match=f"has {len(EXPECTED)} images: expected at most {len(EXPECTED) - 1}, "):
         DataFolder(tmp_path, print).examples(spec)
@@ -166,6 +166,6 @@ def test_images_in_classes_are_held_out_as_they_were_in_float32_and_have_to_fit(
     read = DataFolder(tmp_path, print).examples(task(2, 2, 3), 1)
     assert read.test_x.dtype == np.uint8
     np.testing.assert_array_equal(read.test_x, x[StableHoldOut(0.2).mark_tests("device", x.astype(np.float32))])
-    monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: 2 * x.size - 1)
+    monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: 2 * x.size - 1)
     with pytest.raises(DataFileInvalid, match="has 40 images: expected at most 39"):
         DataFolder(tmp_path, print).examples(task(2, 2, 3))

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.enrolling import join
 from edgetrain.contracts import RolloutOrder
-from edgetrain.detection.images import read_image
-from edgetrain.device.disk import Disk
-from edgetrain.device.enrolling import join
 from edgetrain.errors import ApiUnavailable, DeviceRefused, ModelDiverged, UsageError
+from edgetrain.inputs.images.decoding import read_image
 from tests.helpers.devices.machines import Machine
 from tests.helpers.fakes.devices import API, FOUND, START, Deployment
 from tests.helpers.fakes.images import jpeg

@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from edgetrain.clients.shared.ledger import Ledger
 from edgetrain.contracts import ExamplePrivacy
 from edgetrain.errors import DataInvalid, SiteInvalid
-from edgetrain.owner.ledger import Ledger
 from edgetrain.sdk.sites.device_policy import terms_of_policy
-from edgetrain.stores.folder import DurableFolder
+from edgetrain.storage.folder import DurableFolder
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.policies import ALLOWING, guarded
 from tests.helpers.fakes.programs import SPEC

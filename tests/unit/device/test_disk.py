@@ -2,7 +2,7 @@
 
 import os
 
-from edgetrain.device.disk import Disk, replace_file
+from edgetrain.clients.device.disk import Disk, replace_file
 
 
 def test_a_file_is_synced_before_it_gets_its_name_and_its_folder_afterwards(tmp_path, monkeypatch):

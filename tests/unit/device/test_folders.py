@@ -8,13 +8,13 @@ import pytest
 from PIL import Image
 
 import edgetrain
-from edgetrain.device.answered import Answered
-from edgetrain.device.cameras import PipedCamera
-from edgetrain.device.disk import Disk
-from edgetrain.device.folders import QUIET_SECONDS, Files
-from edgetrain.device.sources import StandardInput
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_body
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.cameras import PipedCamera
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import QUIET_SECONDS, Files
+from edgetrain.clients.device.sources import StandardInput
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_body
 from tests.helpers.entrances import ask_device
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
 

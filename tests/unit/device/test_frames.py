@@ -6,7 +6,7 @@ import tracemalloc
 
 import pytest
 
-from edgetrain.device.frames import Frames
+from edgetrain.clients.device.frames import Frames
 from tests.helpers.fakes.images import gradient, jpeg, png
 
 THUMBNAIL = b"Exif\0\0" + jpeg(8, 8)

@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.cameras import PipedCamera
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sources import StandardInput
 from edgetrain.contracts import ReportRow, Rollout
-from edgetrain.device.answered import Answered
-from edgetrain.device.cameras import PipedCamera
-from edgetrain.device.disk import Disk
-from edgetrain.device.folders import Files
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import StandardInput
 from edgetrain.errors import RequestRefused
-from edgetrain.fleet.health import assess_health
+from edgetrain.federated.fleet.health import assess_health
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.disks import full

@@ -12,13 +12,13 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device import api
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sources import StandardInput
 from edgetrain.contracts import Manifest
-from edgetrain.device import api
-from edgetrain.device.answered import Answered
-from edgetrain.device.disk import Disk
-from edgetrain.device.folders import Files
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import StandardInput
 from edgetrain.errors import UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from edgetrain.tables import Columns, Text

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.machine import Machine
 from edgetrain.contracts import Availability
-from edgetrain.device.conditions import Condition
-from edgetrain.device.data import DataFolder
-from edgetrain.device.machine import Machine
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataFileInvalid, DeviceRefused
 from tests.helpers.devices.machines import Client, X, Y
 from tests.helpers.devices.station import Station
@@ -182,7 +182,7 @@ def test_what_a_battery_tells(tmp_path: Any, status: str, charging: bool | None)
 )
 def test_what_a_mac_reports(monkeypatch: pytest.MonkeyPatch, report: str, known: tuple[Any, Any]):
     monkeypatch.setattr("sys.platform", "darwin")
-    monkeypatch.setattr("edgetrain.device.machine.POWER_REPORT", ("echo", report))
+    monkeypatch.setattr("edgetrain.clients.device.machine.POWER_REPORT", ("echo", report))
     availability = Machine().availability(5)
     assert (availability.battery, availability.charging) == known
 

@@ -10,18 +10,18 @@ import pytest
 from PIL import Image
 
 from edgetrain import limits
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.doubts import find_doubtful_class
+from edgetrain.clients.device.keeping import Keeper, KeepOptions
+from edgetrain.clients.device.scenes import Scenes, as_rgb, compute_sights
+from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts import TensorSpec
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.one_client import read_client
 from edgetrain.datasets.opening import FolderOptions, open_folder
-from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.images import read_image
-from edgetrain.device.disk import Disk
-from edgetrain.device.doubts import find_doubtful_class
-from edgetrain.device.keeping import Keeper, KeepOptions
-from edgetrain.device.scenes import Scenes, as_rgb, compute_sights
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.option_words import as_flag
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.detection.detections import Detection
 from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
 from tests.helpers.fakes.images import exif, file_of
 from tests.helpers.fakes.predictors import spec_for

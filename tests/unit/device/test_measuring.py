@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import Measuring
-from edgetrain.datasets.train_test_split import StableHoldOut, identify_examples
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut, identify_examples
 from edgetrain.federated import weights
-from edgetrain.runtime.metrics.tallies import tally_of
+from edgetrain.models.runtime.metrics.tallies import tally_of
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.policies import ALLOWING, guarded
 from tests.helpers.devices.station import Station

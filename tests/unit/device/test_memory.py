@@ -3,9 +3,9 @@
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.device import models
+from edgetrain.common.memory import usable_memory
 from edgetrain.contracts.detectors import DEVICE_MEMORY
-from edgetrain.device import models
-from edgetrain.support.memory import usable_memory
 from tests.helpers.fakes.devices import Deployment
 
 

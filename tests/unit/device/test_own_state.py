@@ -5,8 +5,8 @@ import hashlib
 import pytest
 
 from edgetrain import keys
+from edgetrain.clients.device.allowed_code import identify_code
 from edgetrain.contracts import ClientHalf, CountedUpdate
-from edgetrain.device.allowed_code import identify_code
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from tests.helpers.devices.machines import Client

@@ -7,18 +7,18 @@ from typing import Any
 import numpy as np
 import pytest
 
+from edgetrain.clients.device.starting import open_participant
+from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.clients.device.training import Trainer
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import ClientPrivacy, ClientSettings, PrivacySettings, RunInput, Ticket, Uses
-from edgetrain.device.starting import open_participant
-from edgetrain.device.terms import terms_of_options
-from edgetrain.device.training import Trainer
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import headers, weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.masking.seeds import encode_public_key
 from edgetrain.federated.privacy.accounting import compute_epsilon, plan_share
-from edgetrain.owner.audit import AuditLog
-from edgetrain.stores.folder import FolderStore
-from edgetrain.support.p256 import new_key
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.station import Station
 from tests.helpers.devices.terms import KEEPER, KEPT, MASKS, NOISY, OWN

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.device.choice import Choice
-from edgetrain.device.disk import Disk
-from edgetrain.device.queue import Queue, Sighting
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.errors import UsageError
 from tests.helpers.fakes.devices import FOUND
 from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while

@@ -9,20 +9,20 @@ import pytest
 import soundfile
 
 from edgetrain import keys
+from edgetrain.clients.device import api
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.keeping import Keeper, KeepOptions
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sources import StandardInput
+from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import LABEL_COLUMN, SiteData
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.device import api
-from edgetrain.device.answered import Answered
-from edgetrain.device.data import DataFolder
-from edgetrain.device.disk import Disk
-from edgetrain.device.folders import Files
-from edgetrain.device.keeping import Keeper, KeepOptions
-from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import StandardInput
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
-from edgetrain.owner.data import read_examples
-from edgetrain.prediction.made_up_inputs import make_self_test
+from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 from tests.helpers.object_sizes import measure_contents

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.api.rounds.pacing import Pace
-from edgetrain.device.folders import IMAGE_ENDINGS, Files
-from edgetrain.device.identity import check_api_url
-from edgetrain.device.running import Pauses, Runner
+from edgetrain.clients.device.folders import IMAGE_ENDINGS, Files
+from edgetrain.clients.device.identity import check_api_url
+from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.errors import UsageError
-from edgetrain.fleet.pace import MODELS
+from edgetrain.federated.fleet.pace import MODELS
+from edgetrain.server.api.rounds.pacing import Pace
 from tests.helpers.fakes.devices import Deployment, FakeFinder
 from tests.helpers.fakes.images import jpeg
 

@@ -7,13 +7,13 @@ from functools import partial
 import pytest
 
 from edgetrain import limits
-from edgetrain.api.devices.get_device_model import get_device_model
-from edgetrain.api.rounds.pacing import Pace
+from edgetrain.clients.device import http
+from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.contracts.devices import StagePlan
-from edgetrain.device import http
-from edgetrain.device.running import Pauses, Runner
 from edgetrain.errors import RequestRefused
-from edgetrain.stores.live_version import find_live_version
+from edgetrain.server.api.devices.get_device_model import get_device_model
+from edgetrain.server.api.rounds.pacing import Pace
+from edgetrain.server.state.live_version import find_live_version
 from tests.helpers.devices.station import Station
 from tests.helpers.fakes.stores import MemoryStore
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import Availability, Masks, NumberFormat, Ticket
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataFileInvalid, DeviceRefused
 from edgetrain.federated import weights
 from edgetrain.federated.masking.seeds import encode_public_key
-from edgetrain.support.p256 import new_key
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.rounds import refusal, spec_of
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program

@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 import numpy as np
 import pytest
 
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.files import KeptFiles
+from edgetrain.clients.device.transfers import Transfers
 from edgetrain.contracts import TaskFile
-from edgetrain.device.disk import Disk
-from edgetrain.device.files import KeptFiles
-from edgetrain.device.transfers import Transfers
 from edgetrain.errors import ApiUnavailable
 from tests.helpers.fakes.devices import Deployment
 

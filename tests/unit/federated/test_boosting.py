@@ -7,7 +7,7 @@ from edgetrain.errors import DataInvalid, TaskInvalid
 from edgetrain.federated.learners.base import WORK, Step
 from edgetrain.federated.learners.trees.arithmetic import compute_exp, compute_log
 from edgetrain.federated.learners.trees.kernels import Kernels
-from edgetrain.tables.columns import Columns, Date, Number
+from edgetrain.inputs.tables.columns import Columns, Date, Number
 from tests.helpers.boosting import MIXED, join_bytes, make_batch, make_learner, make_mixed_rows, train
 
 KINDS = [("regression", 1), ("regression", 2), ("classification", 2), ("classification", 9), ("multilabel", 3)]

@@ -4,12 +4,12 @@ from typing import Any
 
 import pytest
 
-from edgetrain.checks.data_and_program import check_belong, difference, import_command
 from edgetrain.contracts import DataIndex, Encoding, FileEntry, TensorSpec
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import TaskChanged
 from edgetrain.inputs.registry import list_formats
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.tasks.changes import task_of_data
+from edgetrain.server.validation.data_and_program import check_belong, difference, import_command
 from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.registry import get_task
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from edgetrain.checks.inputs import parse_as, parse_input
-from edgetrain.checks.resuming import check_same
 from edgetrain.contracts import RunInput, TrainingInput
 from edgetrain.errors import InvalidRunInput
+from edgetrain.server.validation.inputs import parse_as, parse_input
+from edgetrain.server.validation.resuming import check_same
 
 
 def refusal(**given):

@@ -7,7 +7,6 @@ import pytest
 import safetensors.numpy
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import RunInput
 from edgetrain.errors import InvalidRunInput, UpdateDtypeDiffers, UpdateNamesDiffer, UpdateNotFinite, UpdateOutOfBounds
 from edgetrain.federated import weights
@@ -16,7 +15,8 @@ from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.formats import Int8, Plain, make_update_rules
 from edgetrain.federated.protocol.int8 import SCALES, choose_scale
 from edgetrain.federated.sums.aggregation import Update, add_scaled, open_valid_updates
-from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.fakes.programs import SPEC as TOY
 from tests.helpers.fakes.updates import Pieces, flat, specs_of
 from tests.helpers.int8_terms import TERMS

@@ -12,7 +12,7 @@ LISTED = re.findall(r"(?m)^    `(\w+)`: ", (PRIVACY / "__init__.py").read_text()
 
 @pytest.mark.parametrize(
     "file",
-    [*(PRIVACY / f"{name}.py" for name in LISTED), ROOT / "edgetrain/owner/trusted_noise.py"],
+    [*(PRIVACY / f"{name}.py" for name in LISTED), ROOT / "edgetrain/clients/shared/trusted_noise.py"],
     ids=lambda file: file.stem,
 )
 def test_a_mechanism_states_its_terms_and_names_tests_that_exist(file):

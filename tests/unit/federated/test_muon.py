@@ -4,15 +4,15 @@ import numpy as np
 import pytest
 
 from edgetrain import limits
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.memory import check_memory
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import StrategySettings, TensorSpec
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import next_model, orthogonal, weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.strategies import get_strategy
 from edgetrain.federated.sums import number_format
-from edgetrain.support.function_memory import FunctionMemory
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.memory import check_memory
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.updates import B, Pieces, W
 

@@ -3,12 +3,12 @@
 import numpy as np
 import pytest
 
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import StrategySettings
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
 from edgetrain.federated.strategies import FedAvgM, Sums, get_strategy, state_names
 from edgetrain.federated.strategies.custom import MAX_BYTES, load_custom_strategy, read_strategy_settings
 from edgetrain.federated.strategies.trial import try_strategy
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.own_strategies import BODY, MOMENTUM, RETURNS, STATELESS, WITHOUT_RATE
 
 

@@ -5,8 +5,8 @@ import threading
 import numpy as np
 import pytest
 
+from edgetrain.common.array_types import Float32
 from edgetrain.federated.sums.aggregation import Read, read_ahead
-from edgetrain.support.array_types import Float32
 
 
 def counting(first: int, into: Float32) -> None:

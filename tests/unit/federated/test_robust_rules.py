@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 from scipy.optimize import minimize
 from scipy.spatial.distance import cdist
 
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import ROBUST_RULES, StrategySettings
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.headers import MemorySource
@@ -20,6 +19,7 @@ from edgetrain.federated.sums.aggregation import UpdateRules
 from edgetrain.federated.sums.combining import ConcatenatedSource, combine_updates
 from edgetrain.federated.sums.distances import compute_inner_products, compute_squared_distances
 from edgetrain.federated.sums.number_format import choose_number_format
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.fakes.updates import Pieces, specs_of, update
 
 NAMES = sorted(ROBUST_RULES)

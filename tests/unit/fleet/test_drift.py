@@ -5,8 +5,8 @@ import math
 import pytest
 
 from edgetrain.contracts.drift import RARE, Counts, Histogram, Watch
-from edgetrain.fleet.drift import advance_watch, judge_fleet
-from edgetrain.fleet.histograms import hide_small_groups, list_differences
+from edgetrain.federated.fleet.drift import advance_watch, judge_fleet
+from edgetrain.federated.fleet.histograms import hide_small_groups, list_differences
 
 
 def count(values, **grid):

@@ -4,11 +4,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import DeviceReport, Rollout, RolloutOrder, Signed, VersionFailure
 from edgetrain.errors import UsageError
-from edgetrain.fleet.codes import is_publisher, new_code, secret_of
-from edgetrain.fleet.rollouts import failures_that_halt, is_chosen, stands_still, version_for
-from edgetrain.support.p256 import new_key
+from edgetrain.federated.fleet.codes import is_publisher, new_code, secret_of
+from edgetrain.federated.fleet.rollouts import failures_that_halt, is_chosen, stands_still, version_for
 
 FLEET = [f"device{number}" for number in range(5_000)]
 

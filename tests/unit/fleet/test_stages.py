@@ -11,12 +11,12 @@ from edgetrain.contracts.devices import RefusedInput
 from edgetrain.contracts.drift import Counts, Histogram, Reference, Watch, WatchRow
 from edgetrain.contracts.quality import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, UsageError
-from edgetrain.fleet.histograms import add_counts, hide_small_groups
-from edgetrain.fleet.rollouts import compute_first_percent, stands_still, version_for
-from edgetrain.fleet.stage_plans import format_stage_options, parse_stage_plan
-from edgetrain.operations.advance_stages import advance_stages
-from edgetrain.stores.fleet.monitoring import MonitoringStore
-from edgetrain.stores.rows import TableRows
+from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups
+from edgetrain.federated.fleet.rollouts import compute_first_percent, stands_still, version_for
+from edgetrain.federated.fleet.stage_plans import format_stage_options, parse_stage_plan
+from edgetrain.server.operations.advance_stages import advance_stages
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.devices import Deployment
 
 DAY = 86_400

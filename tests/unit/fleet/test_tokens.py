@@ -9,10 +9,10 @@ from joserfc import jwt
 from joserfc.jwk import ECKey
 
 from edgetrain import limits
+from edgetrain.common import p256
 from edgetrain.errors import KeyInvalid, TokenRefused
-from edgetrain.fleet.purposes import purpose_of
-from edgetrain.fleet.tokens import check_token, new_token, read_token
-from edgetrain.support import p256
+from edgetrain.federated.fleet.purposes import purpose_of
+from edgetrain.federated.fleet.tokens import check_token, new_token, read_token
 
 NOW = 1_800_000_000.5
 KEY = p256.new_key()

@@ -5,11 +5,11 @@ from dataclasses import fields, replace
 import pytest
 
 from edgetrain.contracts import Refusal
-from edgetrain.history.facts import Participation
-from edgetrain.history.public import PublicHistory
-from edgetrain.history.reading import read_facts
-from edgetrain.history.redaction import redact_round, redact_run, redact_summary
-from edgetrain.history.rounds import RoundSummary
+from edgetrain.server.history.facts import Participation
+from edgetrain.server.history.public import PublicHistory
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.history.redaction import redact_round, redact_run, redact_summary
+from edgetrain.server.history.rounds import RoundSummary
 from tests.helpers.reports.runs import made
 from tests.helpers.rounds.federation import RUN
 

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import Receipt, Refusal, TicketRow
-from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
+from edgetrain.server.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from tests.helpers.fakes.federation import DIGEST, PlayedRun, memory_federation
 
 

@@ -6,10 +6,10 @@ import pytest
 from edgetrain.contracts import Manifest, MetricSpread
 from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.quality import add_caveats, lineage_of
-from edgetrain.judging.comparison import compare_versions, warn_about, warn_beside_verdict
-from edgetrain.judging.evaluations import describe_evaluation, join_evaluations
-from edgetrain.judging.verdicts import add_history, verdict_of, verdict_on
-from edgetrain.runtime.metrics.assessing import assess_answers
+from edgetrain.models.evaluation.comparison import compare_versions, warn_about, warn_beside_verdict
+from edgetrain.models.evaluation.evaluations import describe_evaluation, join_evaluations
+from edgetrain.models.evaluation.verdicts import add_history, verdict_of, verdict_on
+from edgetrain.models.runtime.metrics.assessing import assess_answers
 from tests.helpers.fakes.programs import SPEC
 
 PUMPS = SPEC.model_copy(update={"labels": ("fine", "fault")})

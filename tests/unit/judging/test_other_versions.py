@@ -9,14 +9,14 @@ from edgetrain import keys
 from edgetrain.cli import confirming
 from edgetrain.contracts import TABLE_COLUMNS, Manifest, TensorSpec
 from edgetrain.errors import UsageError
-from edgetrain.judging.comparison import compare_versions, decide_promotion, warn_about
-from edgetrain.judging.interface_changes import describe_change
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.runtime.frozen import measure
+from edgetrain.inputs.tables.columns import UNMARKED_GAPS
+from edgetrain.models.evaluation.comparison import compare_versions, decide_promotion, warn_about
+from edgetrain.models.evaluation.interface_changes import describe_change
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.runtime.frozen import measure
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.stores.live_comparison import convert_inputs, measure_by_names
+from edgetrain.server.state.live_comparison import convert_inputs, measure_by_names
 from edgetrain.tables import Category, Columns, Number
-from edgetrain.tables.columns import UNMARKED_GAPS
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.trainers import session_of, simulated
 
@@ -87,7 +87,7 @@ def test_lacking_and_removed_classes_count_as_wrong(
     tmp_path, monkeypatch, own, answers, labels, truth, accuracy, recall
 ):
     (tmp_path / keys.MODEL_FILE).touch()
-    monkeypatch.setattr("edgetrain.runtime.frozen.answers_of", lambda _, x, __: np.stack([*x]))
+    monkeypatch.setattr("edgetrain.models.runtime.frozen.answers_of", lambda _, x, __: np.stack([*x]))
     x, y = np.eye(len(own))[[*map(own.index, answers)]] - 500, np.array([*map(labels.index, truth)])
     spec = make_spec(labels=labels)
     measured = measure_by_names(partial(measure, tmp_path, spec, x, y, ()), 1, make_spec(labels=own), spec)

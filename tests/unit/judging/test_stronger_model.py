@@ -7,10 +7,10 @@ import pytest
 
 from edgetrain.contracts import Manifest, TensorSpec
 from edgetrain.contracts.quality import lineage_of
-from edgetrain.judging.stronger_model import CLASSIFIERS, DETECTORS
-from edgetrain.judging.verdicts import verdict_of, verdict_on
-from edgetrain.runtime.metrics.assessing import assess_answers
-from edgetrain.tasks.backbone_table import list_networks
+from edgetrain.models.evaluation.stronger_model import CLASSIFIERS, DETECTORS
+from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.tasks.pretrained.table import list_networks
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.qualities import findings, quality
 from tests.helpers.project import ROOT

@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.quality import Verdict
-from edgetrain.judging.worsening import judge_worsening
+from edgetrain.models.evaluation.worsening import judge_worsening
 
 POOR = {"verdict": Verdict(is_poor=True, summary="")}
 

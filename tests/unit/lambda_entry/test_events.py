@@ -11,9 +11,9 @@ import pytest
 from pydantic import ValidationError
 
 from edgetrain import contracts
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import Contract
-from edgetrain.rounds.fail_run import fail_run
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.api.handlers import FOLDERS
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.project import ROOT

@@ -18,10 +18,10 @@ from pydantic import ValidationError
 
 from edgetrain import limits
 from edgetrain.contracts import RoundRequest, SealedReply
+from edgetrain.deployment.handlers.descriptions import timestamp_of
+from edgetrain.deployment.handlers.state_entry import SUMMING, AssumedClients, round_stores, serve_state
 from edgetrain.errors import KeyUnusable
-from edgetrain.lambda_entry.descriptions import timestamp_of
-from edgetrain.lambda_entry.state_entry import SUMMING, AssumedClients, round_stores, serve_state
-from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.storage.s3 import S3ObjectStore
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.project import ROOT
 from tests.helpers.rounds.handlers import NAMES, STATES, Context
@@ -175,7 +175,7 @@ def test_handlers_that_do_not_train_import_no_runtime() -> None:
     assert len(STATES - TRAINING) == 16
     found = modules_of(STATES - TRAINING)
     assert not {"tensorflow", "keras", "ai_edge_litert", "sklearn", "scipy", "typer", "aws_cdk"} & found
-    assert "edgetrain.runtime" not in found
+    assert "edgetrain.models.runtime" not in found
 
 
 @pytest.mark.slow

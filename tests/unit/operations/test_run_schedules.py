@@ -7,17 +7,17 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import CheckIn, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import TransientError
-from edgetrain.operations.run_schedules import run_schedules
-from edgetrain.operations.schedules.planning import choose_base
-from edgetrain.operations.schedules.services import CentralServices
-from edgetrain.stores.base import write_record
-from edgetrain.stores.central.jobs import JobUsage
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.operations.run_schedules import run_schedules
+from edgetrain.server.operations.schedules.planning import choose_base
+from edgetrain.server.operations.schedules.services import CentralServices
+from edgetrain.server.state.central.jobs import JobUsage
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import ARN
 from tests.helpers.fakes.schedules import DAY, SERVED_SPEC, Scheduled
 from tests.helpers.rounds.federation import put_data, put_program

@@ -10,11 +10,11 @@ from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Drift, HistogramDifference, ReceivedCounts, Reference
 from edgetrain.errors import DataInvalid, DataNotFound, DeviceNotFound, TransientError
-from edgetrain.fleet.drift_words import describe_drift
-from edgetrain.fleet.watches import drop_inputs
-from edgetrain.operations import signals
-from edgetrain.operations.watch_fleet import watch_fleet
+from edgetrain.federated.fleet.drift_words import describe_drift
+from edgetrain.federated.fleet.watches import drop_inputs
 from edgetrain.sdk.fleet.devices import accept_drift, list_devices
+from edgetrain.server.operations import signals
+from edgetrain.server.operations.watch_fleet import watch_fleet
 from tests.helpers.api.console import Console
 from tests.helpers.fakes.counts import build_counts, build_part
 

@@ -10,6 +10,6 @@ from tests.helpers.devices.machines import Client
 @pytest.fixture
 def client(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Client:
     made = Client(tmp_path)
-    monkeypatch.setattr("edgetrain.device.http.UrllibHttp", lambda: made.cloud)
-    monkeypatch.setattr("edgetrain.device.starting.load_program", made._load)
+    monkeypatch.setattr("edgetrain.clients.device.http.UrllibHttp", lambda: made.cloud)
+    monkeypatch.setattr("edgetrain.clients.device.starting.load_program", made._load)
     return made

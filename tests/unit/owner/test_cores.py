@@ -5,12 +5,12 @@ import os
 import pytest
 
 from edgetrain.cli.commands.device import run
+from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.errors import SiteInvalid, UsageError
-from edgetrain.runtime import programs
+from edgetrain.models.runtime import programs
 from edgetrain.sdk.sites import serving
 from edgetrain.sdk.sites.checking import find_core_limit
 from edgetrain.sdk.sites.owner import open_site
-from edgetrain.site.policy_file import policy_of
 from tests.helpers.devices.terms import OWN
 from tests.helpers.fakes.cores import has_cores
 from tests.helpers.fakes.programs import ToyProgram

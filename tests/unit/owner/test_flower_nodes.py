@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.contracts import Measuring
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import Client
@@ -21,7 +21,7 @@ def work(client: Client, monkeypatch: pytest.MonkeyPatch) -> Work:
     def built(folder: Path, _: str):
         return load_or_build(task_of_file(app_file(folder)))
 
-    monkeypatch.setattr("edgetrain.device.starting.load_program", load_program)
+    monkeypatch.setattr("edgetrain.clients.device.starting.load_program", load_program)
     monkeypatch.setattr("tests.helpers.trainers.work.built_reader", built)
     return Work(client)
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.contracts import ClientHalf, UpdateOffer
 from edgetrain.errors import DeviceLedgerUnusable
-from edgetrain.owner.audit import AuditLog
-from edgetrain.stores.folder import FolderStore
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.terms import CODE, KEEPER, KEPT, MASKED, SHA256
 from tests.helpers.fakes.disks import full, killed, killed_while

@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.contracts import ClientPrivacy
-from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DeviceLedgerUnusable, EdgetrainError
 from edgetrain.federated import weights
 from tests.helpers.devices.machines import Client

@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from edgetrain.cli.display.site_log import _sent
+from edgetrain.clients.shared.rules import check_summed_examples
 from edgetrain.contracts import TaskPolicy, program_hash
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import WorkRefused
 from edgetrain.federated import weights
 from edgetrain.federated.learners.registry import add_learner, create_learner
-from edgetrain.owner.rules import check_summed_examples
-from edgetrain.runtime.alone import train_alone
-from edgetrain.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.learners import StandaloneProgram
 from tests.helpers import linear
 from tests.helpers.devices.machines import X, Y
 from tests.helpers.devices.terms import KEEPER, MASKED, OWN

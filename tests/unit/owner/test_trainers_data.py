@@ -8,12 +8,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from edgetrain.clients.device.data import DataFolder
 from edgetrain.contracts import Invitation, InvitedTask, Measuring
-from edgetrain.datasets.train_test_split import StableHoldOut
-from edgetrain.device.data import DataFolder
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.federated.protocol.features import list_program_features
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.terms import OWN
@@ -33,7 +33,7 @@ STREAM = "read = lambda folder: set(range(60))\n"
 
 @pytest.fixture
 def client(client: Client, monkeypatch: pytest.MonkeyPatch) -> Client:
-    monkeypatch.setattr("edgetrain.device.starting.load_program", load_program)
+    monkeypatch.setattr("edgetrain.clients.device.starting.load_program", load_program)
     return client
 
 

@@ -9,18 +9,18 @@ from PIL import Image
 
 from edgetrain import keys, limits
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.detection.detections import Detection
-from edgetrain.fleet.drift import find_outside
-from edgetrain.fleet.histograms import add_counts, compute_edge, list_differences
+from edgetrain.federated.fleet.drift import find_outside
+from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_differences
 from edgetrain.inputs import Images, Sound, Windows
 from edgetrain.inputs.images import encode as image_encoding
 from edgetrain.inputs.registry import get_kind
-from edgetrain.prediction.answers import join_answers
-from edgetrain.prediction.outliers import round_outwards
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.raw_inputs import name_reference_columns
-from edgetrain.prediction.reading import read_body
-from edgetrain.prediction.references import sample_reference
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import join_answers
+from edgetrain.models.inference.outliers import round_outwards
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.raw_inputs import name_reference_columns
+from edgetrain.models.inference.reading import read_body
+from edgetrain.models.inference.references import sample_reference
 from edgetrain.sdk.models.predictions import predict
 from edgetrain.sdk.models.registry import write_folder
 from edgetrain.tables import Category, Columns, Date, Number, Text

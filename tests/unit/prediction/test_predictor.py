@@ -15,13 +15,13 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.errors import InputInvalid, ModelDiverged, SelfTestFailed, UsageError
-from edgetrain.prediction.answers import parse_answers
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.made_up_inputs import make_self_test
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.raw_inputs import make_from_arrays_entry
-from edgetrain.prediction.reading import read_body
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.models.inference.answers import parse_answers
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.raw_inputs import make_from_arrays_entry
+from edgetrain.models.inference.reading import read_body
+from edgetrain.models.inference.self_test import load_tested
 from edgetrain.tasks.builtin import objects
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
 

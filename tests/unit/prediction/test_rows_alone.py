@@ -15,13 +15,13 @@ import pytest
 
 import edgetrain
 from edgetrain import DataOptions
-from edgetrain.device.sources import StandardInput
+from edgetrain.clients.device.sources import StandardInput
 from edgetrain.errors import InputInvalid, UsageError
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.reading import read_body
+from edgetrain.inputs.tables.dates import START, YEAR
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_body
 from edgetrain.tables import Category, Columns, Date, Number
-from edgetrain.tables.dates import START, YEAR
-from edgetrain.tables.reading import Reading
 from tests.helpers.entrances import ask_device
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version
 

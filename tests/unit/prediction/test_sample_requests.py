@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.api.predictions.make_predictions import TYPES
 from edgetrain.inputs.registry import list_media_types
-from edgetrain.prediction.sample_requests import format_curl
+from edgetrain.models.inference.sample_requests import format_curl
+from edgetrain.server.api.predictions.make_predictions import TYPES
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import SelfTestFailed
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.models.inference.self_test import load_tested
 from edgetrain.tasks.builtin import objects
 
 

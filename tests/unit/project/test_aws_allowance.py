@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain.deployment.naming import PREFIX_VARIABLE
-from edgetrain.reporting import prices
+from edgetrain.server.reports import prices
 from tests.account import __main__ as program
 from tests.account.estimate import estimate, total
 from tests.helpers.cloud.target import (

@@ -12,7 +12,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from edgetrain.support.installation import install_command
+from edgetrain.common.installation import install_command
 from tests.helpers.project import ROOT
 
 #: The requirements of a device in the checkout, independently of the installed version.

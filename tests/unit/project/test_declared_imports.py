@@ -15,19 +15,19 @@ from tests.helpers.project import OURS, ROOT
 
 #: Package or module -> extras that it may use (pyproject.toml). All others may use the core installation only.
 EXTRAS = {
-    "edgetrain.cdk": {"deploy"},
+    "edgetrain.deployment.constructs": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
-    "edgetrain.prediction.onnx_model": {"serve"},
+    "edgetrain.models.inference.onnx_model": {"serve"},
     "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},
     "edgetrain.sdk.simulation.processes": {"tasks"},
     "edgetrain.datasets": {"tasks"},
-    "edgetrain.detection": {"tasks"},
+    "edgetrain.models.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
-    "edgetrain.lambda_entry": {"local"},
-    "edgetrain.support.model_writer": {"tasks"},
-    "edgetrain.tables.sheets": {"tasks"},
-    "edgetrain.text": {"tasks"},
+    "edgetrain.deployment.handlers": {"local"},
+    "edgetrain.common.model_writer": {"tasks"},
+    "edgetrain.inputs.tables.sheets": {"tasks"},
+    "edgetrain.common.text": {"tasks"},
     "edgetrain.tasks": {"tasks"},
     "lambdas": {"local"},
     "localcloud": {"local"},
@@ -41,11 +41,8 @@ CORE = set((ROOT / "requirements" / "device.in").read_text().split())
 
 
 def owner_of(module: str) -> str:
-    """Return `edgetrain.api` for `edgetrain.api.http`, and `stacks` for `stacks.edge`. A module in `EXTRAS` is its own owner."""
-    if module in EXTRAS:
-        return module
-    parts = module.split(".")
-    return ".".join(parts[:2]) if parts[0] == "edgetrain" else parts[0]
+    """Return the entry of `EXTRAS` that covers a module; without one, the module itself."""
+    return max((name for name in EXTRAS if f"{module}.".startswith(f"{name}.")), key=len, default=module)
 
 
 def declared(owner: str) -> set[str]:
@@ -77,10 +74,10 @@ def undeclared(graph: grimp.ImportGraph) -> set[tuple[str, str]]:
 def test_imports_are_declared() -> None:
     graph = grimp.build_graph(*OURS, include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None)
     assert undeclared(graph) == set()
-    graph.add_import(importer="edgetrain.device.api", imported="moto")
+    graph.add_import(importer="edgetrain.clients.device.api", imported="moto")
     graph.add_module("nobody_installed_it", is_squashed=True)
     graph.add_import(importer="edgetrain.cli.app", imported="nobody_installed_it")
-    assert undeclared(graph) == {("edgetrain.device", "moto"), ("edgetrain.cli", "nobody_installed_it")}
+    assert undeclared(graph) == {("edgetrain.clients.device.api", "moto"), ("edgetrain.cli", "nobody_installed_it")}
 
 
 def cdk_modules(path: Path) -> set[str]:
@@ -102,7 +99,7 @@ def test_mypy_reads_the_cdk_modules_that_are_imported() -> None:
     checked = [
         ROOT / "app.py",
         *(ROOT / "stacks").rglob("*.py"),
-        *(ROOT / "edgetrain" / "cdk").rglob("*.py"),
+        *(ROOT / "edgetrain/deployment/constructs").rglob("*.py"),
         *(ROOT / "localcloud" / "examples").glob("*/*.py"),
     ]
     imported = {module for path in checked for module in cdk_modules(path)}

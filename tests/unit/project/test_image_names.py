@@ -15,7 +15,7 @@ WITH_FIELDS = re.compile(
 IN_ONE_FILE = {
     "edgetrain/cli/commands/models.py": "pictures",
     "edgetrain/datasets/boxes/images.py": "PictureSource",
-    "edgetrain/detection/images.py": "read_picture",
+    "edgetrain/inputs/images/decoding.py": "read_picture",
     "edgetrain/sdk/detection/boxes.py": "picture",
     "edgetrain/sdk/models/public.py": "pictures",
 }

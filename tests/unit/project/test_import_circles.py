@@ -1,11 +1,12 @@
-"""No module imports itself through others. Imports inside functions count, those under `TYPE_CHECKING` do not."""
+"""No module imports itself through others at run time, and no package imports a higher one even for type checkers."""
 
+from configparser import ConfigParser
 from graphlib import CycleError, TopologicalSorter
 
 import grimp
 import pytest
 
-from tests.helpers.project import OURS
+from tests.helpers.project import OURS, ROOT
 
 
 def circle_in(graph: grimp.ImportGraph) -> list[str]:
@@ -23,3 +24,19 @@ def test_there_is_no_import_circle() -> None:
     assert circle_in(graph) == []
     graph.add_import(importer="localcloud.running", imported="localcloud.process")
     assert "localcloud.running" in circle_in(graph)
+
+
+@pytest.mark.slow
+def test_the_layers_hold_for_type_checkers_too() -> None:
+    """`make lint` leaves these imports out, because most of its rules are about what a process loads."""
+    rules = ConfigParser()
+    rules.read(ROOT / ".importlinter")
+    layers = [set(line.split(" | ")) for line in rules["importlinter:contract:layers"]["layers"].strip().splitlines()]
+    graph = grimp.build_graph("edgetrain", cache_dir=None)
+    for public in graph.find_modules_directly_imported_by("edgetrain"):
+        graph.remove_import(importer="edgetrain", imported=public)
+    assert graph.find_illegal_dependencies_for_layers(layers, {"edgetrain"}) == set()
+    for forbidden in rules["importlinter:contract:server"]["forbidden_modules"].split():
+        assert not graph.chain_exists("edgetrain.server", forbidden, as_packages=True)
+    graph.add_import(importer="edgetrain.inputs.base", imported="edgetrain.datasets.kinds")
+    assert graph.find_illegal_dependencies_for_layers(layers, {"edgetrain"})

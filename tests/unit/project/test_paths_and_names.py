@@ -110,7 +110,7 @@ def test_the_paths_and_names_of_all_pages_exist() -> None:
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("`runtime/program.py` and `runtime/updates.py`", "runtime/program.py"),
+        ("`runtime/program.py` and `models/runtime/updates.py`", "runtime/program.py"),
         ("`pytest tests/unitt/ -k x`", "tests/unitt"),
         ("`limitz.py`", "limitz.py"),
         ("`open_foldr`", "open_foldr"),

@@ -2,7 +2,7 @@
 
 import re
 
-from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS
+from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
 from tests.helpers.project import ROOT
 
 DOCS = ROOT / "docs"

@@ -7,10 +7,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edgetrain.reporting.bars import Bars, draw_bars, whole_ticks
-from edgetrain.reporting.charts import MAX_POINTS, Band, Chart, Line, Scale, draw, thinned, ticks
-from edgetrain.reporting.numbers import dollars, duration, metric, plain, price, size
-from edgetrain.text.figures import format_apart, format_decimal
+from edgetrain.common.text.figures import format_apart, format_decimal
+from edgetrain.server.reports.bars import Bars, draw_bars, whole_ticks
+from edgetrain.server.reports.charts import MAX_POINTS, Band, Chart, Line, Scale, draw, thinned, ticks
+from edgetrain.server.reports.numbers import dollars, duration, metric, plain, price, size
 from tests.helpers.reports.magnitudes import draw_series
 
 NUMBERS = st.floats(-1e6, 1e6)

@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain.contracts import RunInput
-from edgetrain.reporting.costs import lines_of
+from edgetrain.server.reports.costs import lines_of
 from tools import costs, pages
 
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import EvaluatedRound, RunRecord
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting import planning
-from edgetrain.reporting.costs import CostLine, cost_of
-from edgetrain.rounds.budget import compute_running_cost
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.runs.planning import plan
-from edgetrain.support.function_memory import FunctionMemory
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports import planning
+from edgetrain.server.reports.costs import CostLine, cost_of
+from edgetrain.server.rounds.budget import compute_running_cost
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 from tests.helpers.rounds.planning import Ticking, deployed, play
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from edgetrain.reporting.forecast import Duration, Work, fitted, forecast
+from edgetrain.server.reports.forecast import Duration, Work, fitted, forecast
 
 WORK = Work(batches=10, lanes=2, client_seconds=4.0, update_bytes=1_000_000)
 

@@ -8,10 +8,10 @@ from PIL import Image
 
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.assessment import Assessment, WorstExample
-from edgetrain.reporting.assessment import worst_examples
-from edgetrain.reporting.image_files import describe_input
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.server.reports.assessment import worst_examples
+from edgetrain.server.reports.image_files import describe_input
 from edgetrain.tables import Category, Columns, Date, Number
-from edgetrain.tables.reading import Reading, read_table
 from tests.helpers.fakes.programs import SPEC
 
 

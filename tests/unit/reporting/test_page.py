@@ -10,17 +10,17 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import FailRunRequest, Manifest, Refusal, WriteReportRequest
-from edgetrain.history.facts import RunFacts, TicketOutcomes
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting import prices
-from edgetrain.reporting.comparison import comparison
-from edgetrain.reporting.costs import cost_of
-from edgetrain.reporting.differences import differences
-from edgetrain.reporting.page import report
-from edgetrain.reporting.sections import ticket_paragraphs
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.write_report import write_report
-from edgetrain.stores.base import read_record
+from edgetrain.server.history.facts import RunFacts, TicketOutcomes
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.comparison import comparison
+from edgetrain.server.reports.costs import cost_of
+from edgetrain.server.reports.differences import differences
+from edgetrain.server.reports.page import report
+from edgetrain.server.reports.sections import ticket_paragraphs
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.write_report import write_report
+from edgetrain.storage.base import read_record
 from tests.helpers.reports.pages import HOSTILE, stands_alone
 from tests.helpers.reports.reading_html import parse
 from tests.helpers.reports.runs import publish, written

@@ -8,12 +8,12 @@ import typer
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from edgetrain.checks.run_options import OPTIONS
 from edgetrain.cli.commands.federate import federate
 from edgetrain.cli.groups import Commands
 from edgetrain.contracts import RunInput
-from edgetrain.reporting.reproduce import federate_command
 from edgetrain.sdk.runs.inputs import compose
+from edgetrain.server.reports.reproduce import federate_command
+from edgetrain.server.validation.run_options import OPTIONS
 
 
 def typed(command: str) -> RunInput:

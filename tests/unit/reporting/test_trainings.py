@@ -10,10 +10,10 @@ from PIL import Image
 
 from edgetrain import keys
 from edgetrain.contracts import SeenPicture, TrainingInput
-from edgetrain.reporting.png import png
-from edgetrain.reporting.trainings.facts import read_training_facts
-from edgetrain.reporting.trainings.reproduce import train_command
-from edgetrain.stores.central.jobs import JobUsage
+from edgetrain.server.reports.png import png
+from edgetrain.server.reports.trainings.facts import read_training_facts
+from edgetrain.server.reports.trainings.reproduce import train_command
+from edgetrain.server.state.central.jobs import JobUsage
 from tests.helpers.fakes.qualities import AQUARIUM
 from tests.helpers.reports.pages import HOSTILE, stands_alone
 from tests.helpers.reports.reading_html import Page, parse

@@ -9,7 +9,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.errors import DataInvalid, ObjectNotFound, UpdateLate
 from edgetrain.federated import weights
-from edgetrain.rounds.close_round import average_train_loss
+from edgetrain.server.rounds.close_round import average_train_loss
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.stores import MemoryStore, MemoryWriter
 from tests.helpers.fakes.updates import RecordingSource

@@ -7,10 +7,10 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, PublishModelRequest
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import weights
-from edgetrain.history.reading import read_facts
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.base import read_record
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import RUN
 
 

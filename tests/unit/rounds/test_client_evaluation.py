@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
-from edgetrain.runtime.metrics.evaluation import spread_of
-from edgetrain.stores.base import read_record
+from edgetrain.models.runtime.metrics.evaluation import spread_of
+from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import RUN, Federation
 
 

@@ -12,8 +12,8 @@ from edgetrain import keys
 from edgetrain.contracts import CountedUpdates, EvaluatedRound, RunRecord
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import strategies, weights
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.strategies import upload_strategy
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_program
 from tests.helpers.rounds.privacy import world
@@ -210,7 +210,7 @@ def test_a_client_that_is_lost_between_its_state_and_its_update_does_the_same_ag
     for number in range(1, ROUNDS + 1):
         made.select(number)
         with monkeypatch.context() as patch:
-            patch.setattr("edgetrain.rounds.train_client._store_update", killed)
+            patch.setattr("edgetrain.server.rounds.train_client._store_update", killed)
             with pytest.raises(KeyboardInterrupt):
                 made.train(made.cohort(number)[:1], number)
         made.train(made.cohort(number), number)

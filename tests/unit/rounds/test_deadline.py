@@ -9,10 +9,10 @@ from edgetrain import keys, limits
 from edgetrain.contracts import RunInput
 from edgetrain.errors import RunInputDiffers
 from edgetrain.federated.batches import count_batches
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.costs import cost_of
-from edgetrain.reporting.reproduce import federate_command
-from edgetrain.stores.fleet.tickets import KEPT_SECONDS
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.costs import cost_of
+from edgetrain.server.reports.reproduce import federate_command
+from edgetrain.server.state.fleet.tickets import KEPT_SECONDS
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 

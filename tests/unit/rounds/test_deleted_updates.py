@@ -7,11 +7,11 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Deletion, ExpireUpdatesRequest
 from edgetrain.errors import DataNotFound
-from edgetrain.rounds.expire_updates import DAY_SECONDS, expire_updates
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.stores.deletions import content_of, delete_content
-from edgetrain.stores.folder import FolderStore
+from edgetrain.server.rounds.expire_updates import DAY_SECONDS, expire_updates
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.deletions import content_of, delete_content
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.federation import memory_federation
 from tests.helpers.rounds.federation import RUN, Federation, put_program
 from tests.helpers.rounds.privacy import world

@@ -8,9 +8,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.get_next_task import get_next_task
-from edgetrain.checks.inputs import parse_input
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import (
     DataIndex,
     InviteDevicesRequest,
@@ -29,18 +27,20 @@ from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.federated.protocol.features import METRICS
 from edgetrain.federated.sums.tallies import pack_tally, sum_tallies
-from edgetrain.history.rounds import RunHistory
-from edgetrain.judging.verdicts import verdict_on
-from edgetrain.rounds.evaluate_model import evaluate_model
-from edgetrain.rounds.invite_devices import invite_devices
-from edgetrain.rounds.publish_model import _resolve_thresholds, publish_model
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.rounds.write_report import write_report
-from edgetrain.runtime.metrics import tallies
-from edgetrain.runtime.metrics.tally_parts import counted_mean
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.models.runtime.metrics import tallies
+from edgetrain.models.runtime.metrics.tally_parts import counted_mean
 from edgetrain.sdk.data.erasure.updates import delete_updates
-from edgetrain.stores.base import read_record, write_record
-from edgetrain.support.p256 import new_key
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.history.rounds import RunHistory
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.invite_devices import invite_devices
+from edgetrain.server.rounds.publish_model import _resolve_thresholds, publish_model
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.rounds.write_report import write_report
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.storage.base import read_record, write_record
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import masked_of, update_of

@@ -10,17 +10,17 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.http import Request
-from edgetrain.api.rounds.get_next_task import get_next_task
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import CountedUpdate, Ticket
 from edgetrain.errors import QuorumNotReached, RequestRefused, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.protocol.assignment import make_assignment
 from edgetrain.federated.protocol.features import CODE, FEATURES
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.rows import row_key
-from edgetrain.support.p256 import new_key
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.rounds.get_next_task import get_next_task
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.rows import row_key
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import masked_of, update_of
 from tests.helpers.fakes.programs import CENTRED, SPEC, CentredProgram, ToyPrograms

@@ -9,10 +9,10 @@ from edgetrain.contracts import EvaluatedRound, FailRunRequest, FrozenWeight, Ma
 from edgetrain.errors import DataInvalid, ModelDiverged, ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.federated.templates import fill_template
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.stores.base import read_record
-from edgetrain.stores.causes import failure_of
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.state.causes import failure_of
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import ARN, RUN, Federation
@@ -116,7 +116,7 @@ def test_a_program_with_a_template_gives_a_frozen_model(
 ) -> None:
     """A detector's version can be served: `edgetrain.sdk.models.promoting` needs no other files."""
     answers = iter((b" gives 1.00001", b" gives 1.00002"))
-    monkeypatch.setattr("edgetrain.rounds.publish_model.make_self_test", lambda model, _: model + next(answers))
+    monkeypatch.setattr("edgetrain.server.rounds.publish_model.make_self_test", lambda model, _: model + next(answers))
     places = (FrozenWeight(name="kernel", offset=12, axes=(1, 0)), FrozenWeight(name="bias", offset=2, axes=(0,)))
     spec = SPEC.model_copy(update={"frozen": places, "loss": loss})
     built = {keys.SPEC_FILE: spec.model_dump_json().encode(), keys.TEMPLATE_FILE: b"abcde", **more}

@@ -13,13 +13,13 @@ from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.conditions import list_caveats, list_version_conditions
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.federated.protocol.terms import make_round_terms
-from edgetrain.history.reading import read_facts
 from edgetrain.inputs import Windows
-from edgetrain.reporting.page import report
 from edgetrain.sdk.privacy.budgets import read_privacy, set_budget
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.runs.records import read_run
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.page import report
 from tests.helpers.fakes.programs import CENTRED, SPEC
 from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.rounds.planning import deployed

@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.task_defaults import choose_defaults
 from edgetrain.contracts import STRATEGY_DEFAULTS, ClientData, DataIndex, FedSgd, RunDefaults, RunRecord, TaskSpec
 from edgetrain.errors import RunInputDiffers
-from edgetrain.reporting.reproduce import nested, stated_fields
-from edgetrain.runtime.optimizers import optimizer_of
-from edgetrain.runtime.steps import Rule
+from edgetrain.models.runtime.optimizers import optimizer_of
+from edgetrain.models.runtime.steps import Rule
+from edgetrain.server.reports.reproduce import nested, stated_fields
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.task_defaults import choose_defaults
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_program
 

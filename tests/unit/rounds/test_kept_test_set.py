@@ -7,7 +7,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.contracts import FileEntry
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.rounds.shared import read_test_set
+from edgetrain.server.rounds.shared import read_test_set
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import Federation
 

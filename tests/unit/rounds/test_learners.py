@@ -18,11 +18,11 @@ from edgetrain.federated.protocol.features import find_reason_to_decline, list_r
 from edgetrain.federated.protocol.formats import get_update_format, make_update_rules
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.sums.aggregation import Update
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.train_client import ProgramCache
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.runtime.programs import check_named
-from edgetrain.runtime.updates import make_update
+from edgetrain.models.runtime.programs import check_named
+from edgetrain.models.runtime.updates import make_update
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.train_client import ProgramCache
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers import linear
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
@@ -175,7 +175,7 @@ def test_verify_notices_a_changed_model():
 
 
 def test_a_version_has_no_unfinished_work_and_more_rounds_grow_it(monkeypatch):
-    monkeypatch.setattr("edgetrain.rounds.publish_model.make_self_test", lambda *_: None)
+    monkeypatch.setattr("edgetrain.server.rounds.publish_model.make_self_test", lambda *_: None)
     made = prepared()
     made.start(clients_per_round=None, rounds_per_execution=1)
     assert made.play(1).hand_over

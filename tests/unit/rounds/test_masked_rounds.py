@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import KeeperTerms, RunRecord
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import headers, weights
@@ -16,8 +17,7 @@ from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.privacy.private_sums import derive_seed
 from edgetrain.federated.protocol.terms import make_round_terms
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.support.p256 import new_key
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 from tests.helpers.rounds.privacy import world

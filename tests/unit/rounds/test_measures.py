@@ -7,8 +7,8 @@ import pytest
 
 from edgetrain.contracts import STARTED_BY, FailRunRequest, PublishModelRequest
 from edgetrain.errors import QuorumNotReached, TransientError
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.publish_model import publish_model
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.publish_model import publish_model
 from tests.helpers.rounds.federation import ARN, RUN, Federation
 
 

@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.checks.client_settings import settings_of_run
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.memory import RUNTIME_MB, check_memory, client_mb
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientSettings, FrozenWeight, TaskSpec, TensorSpec
+from edgetrain.deployment.handlers.state_entry import round_stores
 from edgetrain.errors import InvalidRunInput
-from edgetrain.lambda_entry.state_entry import round_stores
-from edgetrain.rounds.train_client import ProgramCache
-from edgetrain.stores.folder import FolderStore
-from edgetrain.support.function_memory import FunctionMemory
+from edgetrain.server.rounds.train_client import ProgramCache
+from edgetrain.server.validation.client_settings import settings_of_run
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.memory import RUNTIME_MB, check_memory, client_mb
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
@@ -130,7 +130,7 @@ def test_a_refused_run_leaves_nothing(federation: Federation) -> None:
 
 
 def test_the_function_knows_the_sizes_from_its_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("edgetrain.lambda_entry.state_entry.client", lambda *_: None)
+    monkeypatch.setattr("edgetrain.deployment.handlers.state_entry.client", lambda *_: None)
     assert round_stores(NAMES).memory is None
     assert round_stores(NAMES | {"CLIENT_MEMORY_MB": "300", "SERVER_MEMORY_MB": "400"}).memory == FunctionMemory(
         300, 400

@@ -8,9 +8,9 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, PublishModelRequest
 from edgetrain.federated import weights
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.base import read_record
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 

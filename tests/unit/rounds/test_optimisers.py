@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.checks.client_settings import merged_settings
 from edgetrain.contracts import ClientSettings, ClosedRound, RunInput, RunRecord
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.strategies import Sums, get_strategy
+from edgetrain.server.validation.client_settings import merged_settings
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation
 

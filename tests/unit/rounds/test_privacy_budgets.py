@@ -19,10 +19,10 @@ from edgetrain.contracts import (
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.accounting import compute_epsilon
 from edgetrain.federated.privacy.budgets import charge_program, list_charged_uses
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.reserve_privacy import reserve_privacy
-from edgetrain.stores.executions import Execution
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.reserve_privacy import reserve_privacy
+from edgetrain.storage.executions import Execution
 from tests.helpers.rounds.federation import ARN, RUN
 from tests.helpers.rounds.privacy import budget
 

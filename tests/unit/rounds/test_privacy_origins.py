@@ -10,7 +10,7 @@ from edgetrain.contracts import DataIndex, EvaluatedRound, ReservedRound, RunRec
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
 from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.federated.privacy.origins import redact_lineage
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import CENTRED, SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 from tests.helpers.rounds.privacy import published, with_origin

@@ -15,7 +15,7 @@ from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.private_sums import derive_seed
 from edgetrain.federated.weights import decode
-from edgetrain.rounds.publish_model import publish_model
+from edgetrain.server.rounds.publish_model import publish_model
 from tests.helpers.rounds.federation import RUN, Federation
 from tests.helpers.rounds.privacy import budget
 

@@ -15,16 +15,16 @@ from edgetrain.contracts import (
     PublishModelRequest,
     ServedPointer,
 )
-from edgetrain.detection.images import read_image, resize
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
-from edgetrain.rounds import promote_result as step
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.runtime.detector import Detector
-from edgetrain.stores import live_comparison
-from edgetrain.stores.base import find_record, read_record
-from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.live_comparison import measure_live
+from edgetrain.inputs.images.decoding import read_image, resize
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.server.rounds import promote_result as step
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.state import live_comparison
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.live_comparison import measure_live
+from edgetrain.storage.base import find_record, read_record
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
@@ -134,7 +134,7 @@ def test_a_promotion_during_the_comparison_is_not_overwritten(published, monkeyp
 
 def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypatch):
     as_if_frozen(monkeypatch)
-    monkeypatch.setattr("edgetrain.checks.run.has_public_test", lambda _: False)
+    monkeypatch.setattr("edgetrain.server.validation.run.has_public_test", lambda _: False)
     with pytest.raises(InvalidRunInput, match="promote: the test set of task 'toy' belongs to the clients"):
         federation.start(promote=True, privacy={"noise_multiplier": 1.0})
 

@@ -8,10 +8,10 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.drift import Reference
 from edgetrain.federated.weights import decode
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.run_reference import record_reference
-from edgetrain.rounds.shared import read_spec
-from edgetrain.stores.base import read_record
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.run_reference import record_reference
+from edgetrain.server.rounds.shared import read_spec
+from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import RUN, put_data
 
 PRIVATE = {"privacy": {"noise_multiplier": 1.0}, "clients_per_round": 10}

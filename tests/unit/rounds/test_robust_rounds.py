@@ -6,7 +6,7 @@ import pytest
 from edgetrain.contracts import ROBUST_RULES
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
-from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 

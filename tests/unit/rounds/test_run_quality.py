@@ -5,14 +5,14 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.quality import RunQuality
-from edgetrain.detection.findings import findings_in
-from edgetrain.history.reading import read_facts
-from edgetrain.judging.verdicts import verdict_on
-from edgetrain.reporting.page import report
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.run_quality import record_detector_quality
-from edgetrain.runtime.metrics.evaluation import detections_in
-from edgetrain.stores.base import find_record, read_record
+from edgetrain.models.detection.findings import findings_in
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.models.runtime.metrics.evaluation import detections_in
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.page import report
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.run_quality import record_detector_quality
+from edgetrain.storage.base import find_record, read_record
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.rounds.federation import RUN, Federation, put_data
 from tests.helpers.rounds.models import TEST, VALIDATION, as_detector

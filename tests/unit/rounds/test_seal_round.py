@@ -8,7 +8,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Receipt, Refusal, SealRoundRequest
 from edgetrain.errors import QuorumNotReached
-from edgetrain.rounds.seal_round import seal_round
+from edgetrain.server.rounds.seal_round import seal_round
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import RUN, Federation
 

@@ -17,10 +17,10 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataNotFound, InvalidRunInput, RunInputDiffers, RunTakenOver, TaskChanged, TaskNotBuilt
 from edgetrain.keys import run_id_from
-from edgetrain.rounds.fail_run import fail_run
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.start_run import start_run
-from edgetrain.stores.base import read_record
+from edgetrain.server.rounds.fail_run import fail_run
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.start_run import start_run
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_program
 

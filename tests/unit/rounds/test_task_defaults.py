@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.checks.client_settings import merged_settings
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import MOMENTS, ClientSettings, RunDefaults, RunRecord
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated import weights
-from edgetrain.reporting.reproduce import federate_command
-from edgetrain.rounds.participants.site_rounds import choose_local_baseline
-from edgetrain.runtime.optimizers import Adam
+from edgetrain.models.runtime.optimizers import Adam
+from edgetrain.server.reports.reproduce import federate_command
+from edgetrain.server.rounds.participants.site_rounds import choose_local_baseline
+from edgetrain.server.validation.client_settings import merged_settings
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, put_program
 

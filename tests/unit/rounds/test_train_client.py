@@ -9,8 +9,8 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.federated import headers, weights
-from edgetrain.rounds.train_client import ProgramCache
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.server.rounds.train_client import ProgramCache
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.stores import MemorySessions, MemoryStore
 from tests.helpers.rounds.federation import RUN, Federation

@@ -9,10 +9,10 @@ from safetensors.numpy import load
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, Manifest, PublishModelRequest
 from edgetrain.errors import InvalidRunInput, ModelNotFound
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.costs import dollars_of_round
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.stores.base import read_record
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.costs import dollars_of_round
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import ARN, RUN, Federation
 
 

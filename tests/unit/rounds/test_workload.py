@@ -6,15 +6,15 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.checks.inputs import parse_input
-from edgetrain.checks.memory import RUNTIME_MB, estimate_frozen_memory
-from edgetrain.checks.site_needs import warn_of_single_step
-from edgetrain.checks.workload import check_comparison_time, check_run_time, count_measurable
+from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, TensorSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
-from edgetrain.stores.base import read_record
-from edgetrain.support.function_memory import FunctionMemory
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.memory import RUNTIME_MB, estimate_frozen_memory
+from edgetrain.server.validation.site_needs import warn_of_single_step
+from edgetrain.server.validation.workload import check_comparison_time, check_run_time, count_measurable
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation
 

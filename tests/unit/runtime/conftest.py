@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 
 
 @pytest.fixture(scope="session")

@@ -6,11 +6,11 @@ from scipy import stats
 from sklearn import metrics as sk
 from sklearn.dummy import DummyClassifier, DummyRegressor
 
+from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import ClientEvaluation, TensorSpec
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.findings import findings_in
-from edgetrain.runtime.metrics.assessing import assess_answers, compute_wilson_interval, score_clients
-from edgetrain.support.client_results import rank_evaluations
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.findings import findings_in
+from edgetrain.models.runtime.metrics.assessing import assess_answers, compute_wilson_interval, score_clients
 from tests.helpers.fakes.programs import SPEC
 
 NAMES = ("usual", "rare", "never given", "absent")

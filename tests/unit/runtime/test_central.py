@@ -5,9 +5,9 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import TrainingFailed
-from edgetrain.runtime.central import Examples, Plan, large_batch, marks_of, plain, train_centrally
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.steps import examples_trained
+from edgetrain.models.runtime.central import Examples, Plan, large_batch, marks_of, plain, train_centrally
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.steps import examples_trained
 
 SETTINGS = ClientSettings(epochs=1)
 

@@ -9,11 +9,11 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated.strategies.client import Trained
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.steps import Correction
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.steps import Correction
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
-from edgetrain.tasks.keras_files import keras_model
+from edgetrain.tasks.export.keras_files import keras_model
 
 pytestmark = pytest.mark.tensorflow
 

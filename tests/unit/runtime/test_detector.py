@@ -8,9 +8,9 @@ import pytest
 import skimage
 
 from edgetrain import keys
-from edgetrain.detection.images import read_image, shrink
 from edgetrain.errors import ProgramInvalid
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images.decoding import read_image, shrink
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.tasks.builtin import objects
 
 PHOTOGRAPHS = Path(skimage.__file__).parent / "data"

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.runtime.metrics.evaluation import cross_entropy, evaluate
+from edgetrain.models.runtime.metrics.evaluation import cross_entropy, evaluate
 from edgetrain.tasks.registry import get_task
 from tests.helpers.models.networks import exported
 
@@ -54,7 +54,7 @@ def test_metrics_are_kerass(network, program, examples):
 
 def test_real_images_are_evaluated_as_one():
     """The number of examples at a time has no effect: the weighted mean of the parts' metrics is that of the whole."""
-    from edgetrain.runtime.training_program import TrainingProgram
+    from edgetrain.models.runtime.training_program import TrainingProgram
 
     digits = exported("digits-mlp")
     program, data = TrainingProgram(digits.program, digits.spec), get_task("digits").load()

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.runtime.examples import checked_examples
+from edgetrain.inputs.arrays.examples import checked_examples
 
 LABELS = ("calm", "windy", "storm")
 Y = np.array([2, 0, 1, 1])

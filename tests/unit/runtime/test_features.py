@@ -10,8 +10,8 @@ import pytest
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import ProgramInvalid, UsageError
-from edgetrain.runtime.features import SIZE_VARIABLE, Features, SharedCache
-from edgetrain.runtime.interpreters import Interpreters
+from edgetrain.models.runtime.features import SIZE_VARIABLE, Features, SharedCache
+from edgetrain.models.runtime.interpreters import Interpreters
 from tests.helpers.fakes.disks import full
 from tests.helpers.fakes.programs import SPEC
 

@@ -7,10 +7,10 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import InvalidRunInput, TaskInvalid, TrainingFailed
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.runtime.own_data import Reader
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.stores.folder import FolderStore
+from edgetrain.models.runtime.own_data import Reader
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.flower import app_file, node_folder

@@ -5,9 +5,9 @@ import pytest
 from sklearn import metrics as sklearn_metrics
 
 from edgetrain.contracts import METRICS
-from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS, Answers
-from edgetrain.runtime.metrics.number_metrics import NUMBER_METRICS
-from edgetrain.runtime.metrics.task_metrics import accuracy_by_label, can_measure, measured
+from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS, Answers
+from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS
+from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, can_measure, measured
 
 RNG = np.random.default_rng(3)
 EXAMPLES = 60

@@ -7,7 +7,7 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import InvalidRunInput
-from edgetrain.runtime.trainers.nameless import likely_statistics, numbered
+from edgetrain.models.runtime.trainers.nameless import likely_statistics, numbered
 
 ARRAYS = {
     "kernel": np.full((3, 3), -0.5),

@@ -5,8 +5,8 @@ import pytest
 from keras import Input, Sequential, layers
 
 from edgetrain.errors import InvalidRunInput
-from edgetrain.runtime.norm_statistics import with_statistics_of
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.norm_statistics import with_statistics_of
+from edgetrain.models.runtime.training_program import TrainingProgram
 from tests.helpers.models.networks import BATCH, exported_of
 
 pytestmark = pytest.mark.tensorflow

@@ -9,11 +9,11 @@ from edgetrain import keys
 from edgetrain.contracts import ClientOverrides, ClientSettings
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compile_settings.optimizers import client_settings
 from edgetrain.tasks.compiler.building import load_or_build
-from edgetrain.tasks.keras_files import keras_model
+from edgetrain.tasks.export.keras_files import keras_model
 
 pytestmark = pytest.mark.tensorflow
 

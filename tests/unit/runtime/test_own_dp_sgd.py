@@ -12,9 +12,9 @@ from edgetrain.cli.display.following import spent_privacy
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
 from edgetrain.errors import DataInvalid, TaskInvalid, TrainingFailed
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
-from edgetrain.runtime.trainers.calls import Misused
-from edgetrain.runtime.trainers.dp_sgd import call_train
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.calls import Misused
+from edgetrain.models.runtime.trainers.dp_sgd import call_train
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import X, Y

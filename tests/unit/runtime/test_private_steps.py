@@ -15,11 +15,11 @@ from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import make_first_global_model
 from edgetrain.federated.protocol.assignment import Assignment
-from edgetrain.runtime import private_steps
-from edgetrain.runtime.private_steps import NoisyGradients, poisson_batches
-from edgetrain.runtime.steps import DeclaredSize
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.runtime.updates import make_update
+from edgetrain.models.runtime import private_steps
+from edgetrain.models.runtime.private_steps import NoisyGradients, poisson_batches
+from edgetrain.models.runtime.steps import DeclaredSize
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.updates import make_update
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.variables import program_weights
 from tests.helpers.models.networks import described, exported_of

@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from tests.helpers.models.networks import BATCH, exported
 
 pytestmark = pytest.mark.tensorflow

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.contracts import ClientEvaluation
-from edgetrain.runtime.metrics.evaluation import spread_of
+from edgetrain.models.runtime.metrics.evaluation import spread_of
 
 
 def evaluations(*of_clients: tuple[int, float, float]) -> list[ClientEvaluation]:

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from tests.helpers.models.networks import BATCH, Exported, exported_of
 from tests.helpers.models.training import MOMENTUM, dropped, normalised
 

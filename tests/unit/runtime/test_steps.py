@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.runtime.optimizers import Adam
-from edgetrain.runtime.steps import add_proximal, batches, clip
+from edgetrain.models.runtime.optimizers import Adam
+from edgetrain.models.runtime.steps import add_proximal, batches, clip
 from edgetrain.tasks.compiler import variables
 from tests.helpers.models.networks import BATCH, tensorflow_step
 from tests.helpers.models.training import RATE, train

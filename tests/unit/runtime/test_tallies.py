@@ -11,14 +11,14 @@ from sklearn import metrics as sk
 
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
-from edgetrain.detection.baselines import constant_metrics
-from edgetrain.detection.thresholds import DOUBTS, counts_of, lowest_doubtful
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.federated.sums.wide_sums import LARGEST, decode_digits, encode_digits
-from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS
-from edgetrain.runtime.metrics.evaluation import detections_in, evaluate, thresholds_for
-from edgetrain.runtime.metrics.number_metrics import NUMBER_METRICS
-from edgetrain.runtime.metrics.tallies import (
+from edgetrain.models.detection.baselines import constant_metrics
+from edgetrain.models.detection.thresholds import DOUBTS, counts_of, lowest_doubtful
+from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
+from edgetrain.models.runtime.metrics.evaluation import detections_in, evaluate, thresholds_for
+from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS
+from edgetrain.models.runtime.metrics.tallies import (
     contradiction_in,
     examples_of,
     metrics_of,

@@ -10,9 +10,9 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, TensorSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.weights import decode
-from edgetrain.runtime import interpreters, private_steps
-from edgetrain.runtime.interpreters import Interpreters
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime import interpreters, private_steps
+from edgetrain.models.runtime.interpreters import Interpreters
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.detection import answer_layer
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from edgetrain.tasks.compiler.building import build_program
@@ -42,7 +42,7 @@ def built():
 @pytest.fixture(autouse=True)
 def _all_threads(monkeypatch):
     shares_short_calls(monkeypatch)
-    monkeypatch.setattr("edgetrain.runtime.native.structures.MAGNIFIED", 10**6)
+    monkeypatch.setattr("edgetrain.models.runtime.native.structures.MAGNIFIED", 10**6)
 
 
 def results(program, base, settings):
@@ -66,7 +66,7 @@ def threads_of(engine) -> int:
     "settings", [{"mirror": True}, {"batch_size": 18, "optimizer": "adam"}, {"views": True}, PRIVATE], ids=str
 )
 def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch, engine, settings):
-    monkeypatch.setattr("edgetrain.runtime.training_program.secret_draws", partial(np.random.default_rng, 5))
+    monkeypatch.setattr("edgetrain.models.runtime.training_program.secret_draws", partial(np.random.default_rng, 5))
     monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, total, threads: total.fill(7))
     base, found = decode(built.files[keys.WEIGHTS_FILE]), []
     for threads in (1, 2, 3):

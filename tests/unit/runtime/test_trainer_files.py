@@ -13,18 +13,18 @@ import pytest
 
 import edgetrain
 from edgetrain import keys, limits
-from edgetrain.device.allowed_code import identify_code
+from edgetrain.clients.device.allowed_code import identify_code
+from edgetrain.common.delivery import Delivery
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
-from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.modules import anew
-from edgetrain.runtime.trainers.named_files import remarks_on_files
-from edgetrain.runtime.trainers.own_folder import OwnFolder
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.modules import anew
+from edgetrain.models.runtime.trainers.named_files import remarks_on_files
+from edgetrain.models.runtime.trainers.own_folder import OwnFolder
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.sdk.tasks.changes import is_outdated
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.stores.folder import FolderStore
-from edgetrain.stores.trainer_files import delivery_from, store_files
-from edgetrain.support.delivery import Delivery
+from edgetrain.server.state.trainer_files import delivery_from, store_files
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import X, Y
@@ -198,7 +198,7 @@ def test_what_the_code_changes_in_its_folder_is_undone(tmp_path: Path) -> None:
 
 
 def test_the_folder_of_a_killed_process_is_removed_and_that_of_a_running_one_stays(tmp_path: Path) -> None:
-    lines = "import os, sys; from edgetrain.runtime.trainers.own_folder import OwnFolder as F; f = F(sys.argv[1]); os._exit(0)"
+    lines = "import os, sys; from edgetrain.models.runtime.trainers.own_folder import OwnFolder as F; f = F(sys.argv[1]); os._exit(0)"
     running = OwnFolder(tmp_path)
     (users := tmp_path / "edgetrain-trainer-notes").mkdir()
     subprocess.run([sys.executable, "-c", lines, tmp_path], check=True)

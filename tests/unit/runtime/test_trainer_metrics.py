@@ -13,11 +13,11 @@ import edgetrain
 from edgetrain.errors import ModelDiverged, TaskInvalid
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.federated.sums.wide_sums import BITS
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.metrics.tallies import contradiction_in, examples_of, metrics_of, tally_of
-from edgetrain.runtime.own_data import Reader
-from edgetrain.runtime.trainers import answers as answering
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.metrics.tallies import contradiction_in, examples_of, metrics_of, tally_of
+from edgetrain.models.runtime.own_data import Reader
+from edgetrain.models.runtime.trainers import answers as answering
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.programs import SPEC

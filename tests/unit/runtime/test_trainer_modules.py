@@ -8,11 +8,11 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.datasets.own_reading import read_own
-from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import TrainingFailed
 from edgetrain.federated.weights import decode
-from edgetrain.runtime.own_data import Reader
+from edgetrain.models.runtime.own_data import Reader
 from tests.helpers.fakes.reading import built_reader, numbers_in, reading_program
 
 COUNTING = """import counter

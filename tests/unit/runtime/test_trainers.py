@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.checks.combinations import Draft, check_combinations
+from edgetrain.common.archives import pack
 from edgetrain.contracts import RunInput
 from edgetrain.errors import InvalidRunInput, ProgramInvalid, TrainingFailed
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.program import load_program
-from edgetrain.stores.folder import FolderStore
-from edgetrain.support.archives import pack
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import Client, X, Y

@@ -8,8 +8,8 @@ import pytest
 
 import edgetrain
 from edgetrain.errors import DataInvalid, InvalidRunInput, TaskInvalid
-from edgetrain.reporting.reproduce import federate_command
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.program import load_program
+from edgetrain.server.reports.reproduce import federate_command
 from tests.helpers.fakes.trainer_files import TUNABLE, built_from
 
 ROWS = {"a": 10, "b": 30}

@@ -5,8 +5,8 @@ import pytest
 from sklearn import metrics
 
 from edgetrain.contracts import ClientEvaluation
-from edgetrain.runtime.metrics.evaluation import spread_of
-from edgetrain.runtime.metrics.task_metrics import measured
+from edgetrain.models.runtime.metrics.evaluation import spread_of
+from edgetrain.models.runtime.metrics.task_metrics import measured
 
 NAMES = ("accuracy", "auc", "recall", "precision", "f1_score", "pr_auc")
 NO, YES = [1.0, 0.0], [0.0, 1.0]

@@ -8,12 +8,12 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
-from edgetrain.detection.views import Views
 from edgetrain.federated.weights import decode
-from edgetrain.reporting import planning
-from edgetrain.runtime.features import Features
-from edgetrain.runtime.steps import examples_trained
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.detection.views import Views
+from edgetrain.models.runtime.features import Features
+from edgetrain.models.runtime.steps import examples_trained
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.server.reports import planning
 from edgetrain.tasks.compiler.building import build_program
 from tests.helpers.models.viewed import Tiny, spied
 

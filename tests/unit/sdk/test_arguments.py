@@ -8,9 +8,9 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.common.reporter import SILENT
 from edgetrain.errors import EdgetrainError
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.reporter import SILENT
 
 X = (np.arange(20 * 64).reshape(20, 64) % 17 / 17).astype(np.float32)
 Y = np.arange(20) % 10

@@ -10,7 +10,7 @@ import pytest
 import edgetrain
 from edgetrain import limits
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
 from tests.helpers.fakes.api import FakeEndpoints, FakeVersions
 from tests.helpers.fakes.images import jpeg, png

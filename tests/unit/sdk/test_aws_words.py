@@ -14,7 +14,7 @@ from edgetrain.sdk.cloud import logs
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import OPTIONAL, STACKS, Outputs, read_outputs, read_stacks
 from edgetrain.sdk.documents import LogLine
-from edgetrain.stores.executions import StepFunctionsExecutions
+from edgetrain.storage.executions import StepFunctionsExecutions
 
 MACHINE = "arn:aws:states:us-east-1:123456789012:stateMachine:F"
 EXECUTION = "arn:aws:states:us-east-1:123456789012:execution:F:run"

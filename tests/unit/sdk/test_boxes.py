@@ -6,8 +6,8 @@ import pytest
 from edgetrain import LocalDetector, keys
 from edgetrain.contracts.drift import Counts, Histogram, Reference
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.detection.images import read_image
-from edgetrain.runtime.detector import Detector
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.detection.boxes import annotated, detected
 from edgetrain.tasks.builtin import objects
 

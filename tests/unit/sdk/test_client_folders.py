@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.datasets.train_test_split import StableHoldOut
+from edgetrain.datasets.holdout.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.client_folders import client_folders
-from edgetrain.stores.folder import FolderStore
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.cores import has_cores
 from tests.helpers.fakes.reading import MEAN, numbers_in
 

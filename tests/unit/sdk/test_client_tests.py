@@ -10,7 +10,7 @@ from edgetrain.errors import DataInvalid, DataNotFound, UsageError
 from edgetrain.federated import weights
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.task_data import import_data
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation

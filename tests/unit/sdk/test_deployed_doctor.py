@@ -8,13 +8,13 @@ from types import SimpleNamespace
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
-from edgetrain.api.routes import ROUTES
 from edgetrain.sdk.cloud.outputs import ALWAYS
 from edgetrain.sdk.detection.api_client import Reply
 from edgetrain.sdk.doctor import diagnosis, examination
 from edgetrain.sdk.doctor.calls import Answer, Caller, CallFailed
 from edgetrain.sdk.doctor.checks import ConsoleChecks, list_reading_routes
 from edgetrain.sdk.doctor.redaction import redact
+from edgetrain.server.api.routes import ROUTES
 
 AWS = SimpleNamespace(is_local=False, place=lambda: "account 210987654321, region eu-north-1")
 NO_RUNS = Reply(200, {"date": "Thu, 01 Jan 1970 01:00:00 GMT"}, b'{"runs": [], "next": null}')

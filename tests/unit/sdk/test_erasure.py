@@ -8,25 +8,25 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.central_steps.start_training import start_training
 from edgetrain.contracts import StartTrainingRequest
 from edgetrain.contracts.drift import ReceivedCounts
 from edgetrain.datasets.arrays.client_files import HoldOut, NpzSource
 from edgetrain.datasets.boxes.images import ImageSource
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.federated import weights
-from edgetrain.rounds.shared import RoundStores
+from edgetrain.inputs.tables.columns import UNMARKED_GAPS
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.erasure.examples import read_indexes
 from edgetrain.sdk.data.task_data import import_data
-from edgetrain.stores.base import read_verified
-from edgetrain.stores.current_task import find_index, read_index, replace_index
-from edgetrain.stores.executions import Execution
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.rows import TableRows
-from edgetrain.tables.columns import UNMARKED_GAPS
+from edgetrain.server.central.start_training import start_training
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.current_task import find_index, read_index, replace_index
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.storage.base import read_verified
+from edgetrain.storage.executions import Execution
+from edgetrain.storage.rows import TableRows
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import ARN, PLATFORM, MemoryFeedback

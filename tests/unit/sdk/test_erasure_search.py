@@ -17,12 +17,8 @@ import pytest
 from PIL import Image
 
 from edgetrain import DataOptions, keys
-from edgetrain.api.devices.get_device_model import _signed_manifest
-from edgetrain.api.models.catalogue import MAX_CACHED_SECONDS, Catalogue
-from edgetrain.central_steps.ending import reject_model
-from edgetrain.central_steps.register_model import register_model
-from edgetrain.central_steps.score_model import score_model
-from edgetrain.central_steps.write_training_report import write_training_report
+from edgetrain.common.p256 import is_signed
+from edgetrain.common.reporter import Notes
 from edgetrain.contracts import (
     GoldenTest,
     PublishModelRequest,
@@ -38,33 +34,37 @@ from edgetrain.contracts import (
     WriteReportRequest,
     WriteTrainingReportRequest,
 )
-from edgetrain.detection.images import to_jpeg
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
-from edgetrain.rounds.evaluate_model import evaluate_model
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.reserve_privacy import reserve_privacy
-from edgetrain.rounds.run_loop import execute_round
-from edgetrain.rounds.shared import RoundStores, read_spec
-from edgetrain.rounds.start_run import start_run
-from edgetrain.rounds.train_client import train_client
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.rounds.write_report import write_report
-from edgetrain.runtime.frozen import Measured
-from edgetrain.runtime.metrics.assessing import assess_answers
-from edgetrain.runtime.metrics.evaluation import infer_answers
+from edgetrain.inputs.images.decoding import to_jpeg
+from edgetrain.models.runtime.frozen import Measured
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.evaluation import infer_answers
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.data.task_data import compute_sha256
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.reporter import Notes
 from edgetrain.sdk.runs.reports import run_facts, write_page, write_training_page
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, program_loaded
-from edgetrain.stores.base import read_record, read_verified, write_record
-from edgetrain.stores.current_task import read_index
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.support.p256 import is_signed
+from edgetrain.server.api.devices.get_device_model import _signed_manifest
+from edgetrain.server.api.models.catalogue import MAX_CACHED_SECONDS, Catalogue
+from edgetrain.server.central.ending import reject_model
+from edgetrain.server.central.register_model import register_model
+from edgetrain.server.central.score_model import score_model
+from edgetrain.server.central.write_training_report import write_training_report
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.reserve_privacy import reserve_privacy
+from edgetrain.server.rounds.run_loop import execute_round
+from edgetrain.server.rounds.shared import RoundStores, read_spec
+from edgetrain.server.rounds.start_run import start_run
+from edgetrain.server.rounds.train_client import train_client
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.rounds.write_report import write_report
+from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.storage.base import read_record, read_verified, write_record
 from tests.helpers.api.console import Console
 from tests.helpers.central import listed, packed
 from tests.helpers.fakes.devices import FakeKms
@@ -245,10 +245,10 @@ def used(request, tmp_path_factory):
     task, program_id = import_with("ada", ERASED, "cy")
     with program_loaded(stores, task, program_id), pytest.MonkeyPatch.context() as patch:
         # A trainer needs no TensorFlow. These let it stand in for a Keras model.
-        patch.setattr("edgetrain.central_steps.score_model.measure", measure_constant)
-        patch.setattr("edgetrain.checks.run.check_evaluation", lambda *_: None)
-        patch.setattr("edgetrain.checks.run.check_combinations", lambda *_: None)
-        patch.setattr("edgetrain.rounds.evaluate_version.SelfTrainingProgram", ())
+        patch.setattr("edgetrain.server.central.score_model.measure", measure_constant)
+        patch.setattr("edgetrain.server.validation.run.check_evaluation", lambda *_: None)
+        patch.setattr("edgetrain.server.validation.run.check_combinations", lambda *_: None)
+        patch.setattr("edgetrain.server.rounds.evaluate_version.SelfTrainingProgram", ())
         program = PROGRAMS.get(stores, TASK, program_id)
         patch.setattr(program, "infer", lambda model, x: infer_answers(program, model, x), raising=False)
         train_centrally(stores, read_spec(stores, TASK, program_id))

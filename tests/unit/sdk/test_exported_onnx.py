@@ -9,13 +9,11 @@ from onnx import TensorProto
 
 import edgetrain
 from edgetrain import keys, limits
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.checks.combinations import Draft, check_combinations
+from edgetrain.clients.device.offers import select_device_files
+from edgetrain.clients.device.own_model import OwnModel
 from edgetrain.contracts import ClientSettings, RunInput, TaskSpec, TensorSpec
 from edgetrain.contracts.predictions import ImageInput
 from edgetrain.contracts.trainers import TrainerSpec
-from edgetrain.device.offers import select_device_files
-from edgetrain.device.own_model import OwnModel
 from edgetrain.errors import (
     InputInvalid,
     InvalidRunInput,
@@ -26,13 +24,15 @@ from edgetrain.errors import (
     TaskInvalid,
     UsageError,
 )
-from edgetrain.prediction.predictor import Predictor
-from edgetrain.prediction.self_test import load_tested
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.models.attaching import attach_onnx
 from edgetrain.sdk.models.exported_onnx import make_served_files
 from edgetrain.sdk.models.exports import open_exporter
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.validation.combinations import Draft, check_combinations
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
 from training_jobs.serve.pool import load_pool

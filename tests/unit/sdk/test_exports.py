@@ -7,7 +7,7 @@ import pytest
 from safetensors.numpy import load_file
 
 from edgetrain.errors import TaskInvalid
-from edgetrain.runtime.trainers.definitions import model_change
+from edgetrain.models.runtime.trainers.definitions import model_change
 from edgetrain.sdk.models.public import Models
 from tests.helpers.fakes.trainers import TRAINER, session_of, simulated
 

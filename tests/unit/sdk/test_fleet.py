@@ -5,10 +5,10 @@ import base64
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.p256 import is_signed
 from edgetrain.errors import DataInvalid, DeviceNotFound, ModelNotFound, UsageError
 from edgetrain.sdk.fleet import devices as fleet
-from edgetrain.stores.fleet.enrolling import enrol
-from edgetrain.support.p256 import is_signed
+from edgetrain.server.state.fleet.enrolling import enrol
 from tests.helpers.fakes.devices import API, Deployment
 
 

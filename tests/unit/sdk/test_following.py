@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain.errors import QuorumNotReached, RunNotFound, TransientError
 from edgetrain.sdk.runs.following import PATIENCE_SECONDS, RunProgress, RunWatcher, follow_rounds, follow_run
-from edgetrain.stores.starting import StartedRun
+from edgetrain.server.state.starting import StartedRun
 from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
 

@@ -10,12 +10,12 @@ from PIL import Image
 
 from edgetrain import limits
 from edgetrain.datasets.images.networks import REDUCED_SIDE
+from edgetrain.datasets.images.propose import propose_from_classes, propose_from_folder
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, PackageMissing, UsageError
-from edgetrain.inputs.images.propose import propose_from_classes, propose_from_folder
-from edgetrain.tasks.backbone_table import BACKBONES, EFFICIENTNET
 from edgetrain.tasks.builtin import objects
-from edgetrain.tasks.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.hub import FOLDER_VARIABLE
+from edgetrain.tasks.pretrained.table import BACKBONES, EFFICIENTNET
 from tests.helpers.fakes.hub import Hub
 
 BODY = b"weights"

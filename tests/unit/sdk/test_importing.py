@@ -12,7 +12,7 @@ from edgetrain.errors import DataFileInvalid, LayerNotSupported, UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.documents import ImportDocument
-from edgetrain.stores.current_task import read_index, read_program
+from edgetrain.server.state.current_task import read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation

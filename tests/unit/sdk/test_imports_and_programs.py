@@ -13,7 +13,7 @@ from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.sdk.data.task_data import import_data, split_bodies
 from edgetrain.sdk.tasks.programs import current_program, upload_program
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.partition import Split
 from tests.helpers.fakes.federation import memory_federation

@@ -9,29 +9,29 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.http import Request
-from edgetrain.api.routes import ROUTES
-from edgetrain.api.runs.list_tasks import list_tasks
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import Cohort, TrainClientRequest
-from edgetrain.datasets.tabular import public_columns
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.tables import public_columns
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.protocol.terms import make_round_terms
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting.page import report
-from edgetrain.rounds import evaluate_model
-from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.train_client import ProgramCache, train_client
-from edgetrain.runtime import private_steps, updates
-from edgetrain.runtime.native import engine
+from edgetrain.models.runtime import private_steps, updates
+from edgetrain.models.runtime.native import engine
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.privacy.budgets import read_privacy
-from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.simulation.clients import SharedStores
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
-from edgetrain.stores.base import read_record
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.api.http import Request
+from edgetrain.server.api.routes import ROUTES
+from edgetrain.server.api.runs.list_tasks import list_tasks
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.page import report
+from edgetrain.server.rounds import evaluate_model
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.rounds.train_client import ProgramCache, train_client
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import read_record
 from tests.helpers.api.console import Console
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import FakeVersions

@@ -10,17 +10,17 @@ from PIL import Image
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.device.models import _failure
+from edgetrain.clients.device.models import _failure
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.judging.comparison import warn_about
-from edgetrain.judging.onnx_checks import UNMEASURED, read_onnx_check
-from edgetrain.prediction.onnx_model import OnnxModel
+from edgetrain.models.evaluation.comparison import warn_about
+from edgetrain.models.evaluation.onnx_checks import UNMEASURED, read_onnx_check
+from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.sdk.models.attaching import attach_onnx
 from edgetrain.sdk.models.exports import open_exporter
 from edgetrain.sdk.models.onnx_records import measure_on_test_set, store_onnx_check
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.evaluating import evaluate_versions
+from edgetrain.server.api.models.catalogue import Catalogue
 from tests.helpers.fakes.trainers import DETECTOR, session_of, write_dogs, write_graph
 
 FIXED = """import numpy as np

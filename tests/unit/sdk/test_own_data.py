@@ -1,7 +1,7 @@
 """Data included in a task: assigned to their owners if these are known, and distributed otherwise."""
 
+from edgetrain.datasets.builtin_data import own_data
 from edgetrain.datasets.synthetic.roles import GeneratedRoles
-from edgetrain.sdk.data.builtin_data import own_data
 from edgetrain.tasks.partition import Split
 from edgetrain.tasks.registry import get_task
 

@@ -6,18 +6,18 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.central_steps.start_training import start_training
 from edgetrain.contracts import Manifest, StartTrainingRequest
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.datasets.boxes.images import ImageSource
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, InvalidRunInput
 from edgetrain.federated import weights
-from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data.importing import import_task, note_model
 from edgetrain.sdk.tasks.building import build_task
-from edgetrain.stores.current_task import read_index, read_program
+from edgetrain.server.central.start_training import start_training
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.current_task import read_index, read_program
 from edgetrain.tasks.registry import get_task
 from tests.helpers.central import ARN, PLATFORM, MemoryFeedback
 from tests.helpers.fakes.coco import jpeg

@@ -11,10 +11,10 @@ from botocore.exceptions import ClientError
 from edgetrain.cli.commands.plan import show
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import TransientError
-from edgetrain.reporting import planning
 from edgetrain.sdk.runs.planning import plan
-from edgetrain.stores.current_task import read_index
-from edgetrain.stores.quotas import concurrency_quota
+from edgetrain.server.reports import planning
+from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.quotas import concurrency_quota
 from tests.helpers.api.console import Console
 from tests.helpers.rounds.federation import Federation, put_data, put_program
 from tests.helpers.rounds.planning import deployed

@@ -5,16 +5,16 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain.checks.memory import RUNTIME_MB
 from edgetrain.errors import DataNotFound, InvalidRunInput
-from edgetrain.history.reading import read_facts
-from edgetrain.reporting import planning
-from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.cloud.outputs import ALWAYS, Outputs
 from edgetrain.sdk.data.task_data import import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports import planning
+from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
+from edgetrain.server.validation.memory import RUNTIME_MB
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.partition import Split

@@ -6,9 +6,9 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, PackageMissing, UsageError
 from edgetrain.sdk.models.pretrained import import_detr, import_pretrained
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from edgetrain.tasks.builtin import objects
-from edgetrain.tasks.detr import description as detr
+from edgetrain.tasks.pretrained.detr import description as detr
 from tests.helpers.fakes.federation import memory_federation, play
 
 FILES = {keys.MODEL_FILE: b"model", keys.DETECTOR_FILE: b"{}", keys.LICENSE_FILE: b"licence"}

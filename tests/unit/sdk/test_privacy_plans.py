@@ -2,10 +2,10 @@
 
 import pytest
 
-from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts.estimates import PrivacyPlan
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.privacy.planning import plan_privacy
+from edgetrain.server.validation.inputs import parse_input
 
 
 def planned(clients: int = 100, *, rounds: int = 10, clients_per_round: int = 20, **privacy: object) -> PrivacyPlan:

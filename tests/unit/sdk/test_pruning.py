@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.models.catalogue import Catalogue
 from edgetrain.contracts import (
     FileEntry,
     Manifest,
@@ -22,7 +21,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.datasets.arrays.in_memory import ArraySource
 from edgetrain.datasets.boxes.images import ImageSource
-from edgetrain.datasets.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.errors import (
     DataNotFound,
     InvalidRunInput,
@@ -31,7 +30,6 @@ from edgetrain.errors import (
     RequestRefused,
     UsageError,
 )
-from edgetrain.rounds.publish_model import publish_model
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.erasure.examples import list_images
@@ -47,10 +45,12 @@ from edgetrain.sdk.pruning.releases import list_on_devices
 from edgetrain.sdk.pruning.selection import Selection
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.sdk.runs.reports import write_page
-from edgetrain.stores.base import write_record
-from edgetrain.stores.current_task import read_index
-from edgetrain.stores.executions import Execution
-from edgetrain.stores.starting import resume_run
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.state.current_task import read_index
+from edgetrain.server.state.starting import resume_run
+from edgetrain.storage.base import write_record
+from edgetrain.storage.executions import Execution
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.coco import jpeg
 from tests.helpers.fakes.federation import memory_federation

@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from edgetrain.datasets.from_options import open_named_tables
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart
-from edgetrain.datasets.tabular.public_columns import Bounds, describe_tables, with_statistics
+from edgetrain.datasets.tables.public_columns import Bounds, describe_tables, with_statistics
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.sdk.data.public_values import parse_public_values
-from edgetrain.sdk.data.sources import open_named_tables
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.registry import get_task
 

@@ -11,17 +11,17 @@ import numpy as np
 import pytest
 from scipy.stats import binom
 
-from edgetrain.judging.verdicts import verdict_on
-from edgetrain.rounds.run_loop import execute_run
+from edgetrain.common.reporter import Notes
+from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.sdk.reporter import Notes
 from edgetrain.sdk.runs.evaluating import evaluate_versions
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
-from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.server.rounds.run_loop import execute_run
+from edgetrain.server.state.memory_state_table import MemoryStateTable
 from tests.helpers.fakes.noise import LABELS, OF_NUMBERS, TRAINERS, draw_examples, write_examples
 
 pytestmark = pytest.mark.slow

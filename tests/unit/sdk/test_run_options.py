@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 import typer
 
-from edgetrain.checks.run_options import FLAGS, RunOptions
 from edgetrain.cli.app import app
 from edgetrain.contracts import ClientSettings, RunInput
 from edgetrain.errors import InvalidRunInput
 from edgetrain.sdk.runs.inputs import compose, overridden
+from edgetrain.server.validation.run_options import FLAGS, RunOptions
 
 
 def test_every_field_of_the_input_is_a_keyword():

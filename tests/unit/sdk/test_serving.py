@@ -9,7 +9,7 @@ from edgetrain.contracts import FileEntry, Manifest, ServedPointer
 from edgetrain.errors import ModelNotFound, PromotionFailed, TransientError
 from edgetrain.sdk.cloud.outputs import parse_endpoints
 from edgetrain.sdk.models.promoting import Promoted, promote
-from edgetrain.stores.central.promotions import Promotions
+from edgetrain.server.state.central.promotions import Promotions
 from tests.helpers.fakes.sagemaker import Bucket, SageMaker, failure
 from tests.helpers.fakes.stores import MemoryStore
 

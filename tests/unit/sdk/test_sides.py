@@ -11,26 +11,26 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys
+from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import TABLE_COLUMNS, Manifest, TaskOrigin, TensorSpec
 from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
 from edgetrain.datasets.boxes.images import ImageSource
+from edgetrain.datasets.from_options import choose_source, with_test_clients
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
-from edgetrain.datasets.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
 from edgetrain.federated import weights
-from edgetrain.judging.comparison import decide_promotion
+from edgetrain.inputs.tables.columns import Category, Columns, Number
+from edgetrain.models.evaluation.comparison import decide_promotion
 from edgetrain.sdk.data import task_data
 from edgetrain.sdk.data.client_data import SMALL_TEST, import_clients
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.erasure.erase import erase_client
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.data.side_history import RESTORED, UNCOUNTED, update_history
-from edgetrain.sdk.data.sources import choose_source, with_test_clients
 from edgetrain.sdk.models.trained_examples import TrainingData
-from edgetrain.sdk.reporter import SILENT
-from edgetrain.stores.base import write_record
-from edgetrain.stores.current_task import read_index
-from edgetrain.tables.columns import Category, Columns, Number
+from edgetrain.server.state.current_task import read_index
+from edgetrain.storage.base import write_record
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.example_identity import hold_out_rows
 from edgetrain.tasks.registry import get_task

@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain.errors import StrategyInvalid
 from edgetrain.sdk.runs.strategies import upload_strategy
-from edgetrain.stores.folder import FolderStore
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.own_strategies import MOMENTUM, WITHOUT_RATE
 
 

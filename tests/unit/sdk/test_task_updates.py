@@ -11,18 +11,18 @@ from typer.testing import CliRunner
 
 from edgetrain import DataOptions, get_task, update_task
 from edgetrain.cli.app import app
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.common.reporter import Notes
 from edgetrain.contracts import SiteData
+from edgetrain.datasets.from_options import open_named_tables
 from edgetrain.datasets.growth import Growth
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tabular.survey import survey_tables
-from edgetrain.device.data import DataFolder
+from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.survey import survey_tables
+from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
-from edgetrain.inputs.tables.propose import source_from_bounds
-from edgetrain.owner.data import read_examples
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.data.sources import open_named_tables
-from edgetrain.sdk.reporter import Notes
-from edgetrain.sdk.tasks.editing import TaskFile
 from tests.helpers.fakes.noise import LABELS, MEMORY, TRAINERS, draw_examples, write_examples
 from tests.helpers.fakes.programs import SPEC
 
@@ -226,7 +226,7 @@ def test_spellings_of_yes_and_no_survive_a_third_class():
 
 
 def test_unchanged_data_with_skipped_columns_are_read_once(monkeypatch):
-    monkeypatch.delattr("edgetrain.inputs.tables.source.find_growth")
+    monkeypatch.delattr("edgetrain.datasets.tables.source.find_growth")
     assert read()[1] == ""
 
 

@@ -10,23 +10,23 @@ import pytest
 
 import edgetrain
 from edgetrain import DataOptions
+from edgetrain.datasets.from_options import open_named_tables
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tabular.frames import convert_to_table
-from edgetrain.datasets.tabular.survey import survey_tables
+from edgetrain.datasets.tables.frames import convert_to_table
+from edgetrain.datasets.tables.propose import source_from_bounds
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.protocol.features import FEATURES, list_program_features
-from edgetrain.inputs.tables.propose import source_from_bounds
-from edgetrain.prediction.interfaces import describe_interface
-from edgetrain.prediction.reading import read_input_file
-from edgetrain.sdk.data.sources import open_named_tables
+from edgetrain.inputs.tables.decoding import decode_row
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.matching import match_columns
+from edgetrain.inputs.tables.sheets import TooWide, read_sheets
+from edgetrain.inputs.tables.survey import choose_buckets
+from edgetrain.inputs.tables.words import hash_words, split_words
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.reading import read_input_file
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tables import Columns, Number, Text
-from edgetrain.tables.decoding import decode_row
-from edgetrain.tables.examples import Form
-from edgetrain.tables.matching import match_columns
-from edgetrain.tables.sheets import TooWide, read_sheets
-from edgetrain.tables.survey import choose_buckets
-from edgetrain.tables.words import hash_words, split_words
 from edgetrain.tasks.base import columns_of
 from edgetrain.tasks.registry import get_task
 from tools.golden_predictions import spec_of

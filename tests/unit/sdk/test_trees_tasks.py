@@ -7,18 +7,18 @@ import pandas as pd
 import pytest
 
 import edgetrain
-from edgetrain.carrying.carry import plan_carry
-from edgetrain.carrying.layers import CannotCarry
-from edgetrain.datasets.tabular.frames import convert_to_table
+from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.learners.trees.learner import TreesLearner
-from edgetrain.runtime.frozen import answers_of
+from edgetrain.inputs.tables.matching import find_columns
+from edgetrain.inputs.tables.survey import Spread
+from edgetrain.models.runtime.frozen import answers_of
+from edgetrain.models.warm_start.carry import plan_carry
+from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
-from edgetrain.tables.matching import find_columns
-from edgetrain.tables.survey import Spread
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 

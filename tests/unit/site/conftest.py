@@ -6,13 +6,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from edgetrain.common.p256 import new_key
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.stores.fleet.sites import SiteStore
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows
-from edgetrain.stores.state_table import DynamoStateTable
-from edgetrain.support.p256 import new_key
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, create_state_table
 from tests.helpers.fakes.stores import MemoryStore

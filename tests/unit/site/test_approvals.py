@@ -5,13 +5,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.contracts import AuditedWork, AuditRecord, StoredFile
 from edgetrain.errors import SiteInvalid
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.homes import STATE_FOLDER
 from edgetrain.sdk.sites.owner import Site, open_site
-from edgetrain.stores.folder import DurableFolder
+from edgetrain.storage.folder import DurableFolder
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, examples_of

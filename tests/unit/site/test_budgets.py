@@ -8,16 +8,16 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.cli.display import scores
 from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import get_metrics_noise
-from edgetrain.history.rounds import RunHistory
-from edgetrain.runtime.metrics import noisy_tallies, tallies
-from edgetrain.stores.base import read_record
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.models.runtime.metrics import noisy_tallies, tallies
+from edgetrain.server.api.runs.watched_rounds import shown_of
+from edgetrain.server.history.rounds import RunHistory
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.sites.operator import Operator, PlayedSite, examples_of

@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 
 from edgetrain.cli.display.site_log import show_log
+from edgetrain.clients.shared import layout
+from edgetrain.clients.site.serving import work_once
 from edgetrain.errors import ApiUnavailable
-from edgetrain.owner import layout
 from edgetrain.sdk.sites.log import read_log
-from edgetrain.site.serving import work_once
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.budgets import DP_SGD, again, spent
 from tests.helpers.sites.operator import Operator, PlayedSite

@@ -11,17 +11,17 @@ from moto.core.models import DEFAULT_ACCOUNT_ID
 from moto.kms.models import kms_backends
 
 from edgetrain import new_site, open_site
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.handing_over import find_output
+from edgetrain.clients.site.places import in_buckets
+from edgetrain.clients.site.policy_file import policy_of
+from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import SiteNotes
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.owner import layout
-from edgetrain.owner.handing_over import find_output
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.sites import new_policy
 from edgetrain.sdk.sites.in_account import InAccount
-from edgetrain.site.places import in_buckets
-from edgetrain.site.policy_file import policy_of
-from edgetrain.site.worker import Worker
-from edgetrain.stores.base import read_record
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.aws import fake_aws
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.sites.servers import DATA, invitation

@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
+from edgetrain.clients.device.http import Answer
 from edgetrain.contracts import SiteDeclaration
 from edgetrain.contracts.learners import Trees
-from edgetrain.device.http import Answer
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.learners.registry import add_learner
 from tests.helpers.fakes.programs import SPEC

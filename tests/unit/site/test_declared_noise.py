@@ -7,13 +7,13 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.cli.display.site_log import show_log
+from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, program_hash
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.log import read_log
 from edgetrain.sdk.tasks.programs import upload_program
-from edgetrain.site.worker import Worker
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.devices.machines import Client

@@ -11,19 +11,19 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from edgetrain.cli.display.description_table import show_description
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.site.describing import columns_of, tally_of
+from edgetrain.clients.site.groups import groups_of_numbers, groups_of_words
 from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
 from edgetrain.contracts.sites.descriptions import ColumnQuestion, SiteColumn
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tabular.descriptions import describe, propose_task_source
-from edgetrain.datasets.tabular.survey import survey_tables
+from edgetrain.datasets.tables.descriptions import describe, propose_task_source
+from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid, DataInvalid, UsageError
-from edgetrain.owner.data import read_examples
-from edgetrain.runtime.alone import train_alone
-from edgetrain.runtime.learners import StandaloneProgram
-from edgetrain.runtime.metrics.tallies import metrics_on
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.metrics.tallies import metrics_on
 from edgetrain.sdk.sites.tasks import write_task
-from edgetrain.site.describing import columns_of, tally_of
-from edgetrain.site.groups import groups_of_numbers, groups_of_words
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import write_files

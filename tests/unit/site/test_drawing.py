@@ -8,14 +8,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain import keys
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.drawing import draw_training_sample
+from edgetrain.clients.shared.handing_over import read_order
 from edgetrain.contracts import ClientSettings, RoundTerms, TaskPolicy
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated import weights
-from edgetrain.owner import layout
-from edgetrain.owner.drawing import draw_training_sample
-from edgetrain.owner.handing_over import read_order
-from edgetrain.runtime.steps import EvenBatches, batches, examples_trained, steps_of
+from edgetrain.models.runtime.steps import EvenBatches, batches, examples_trained, steps_of
 from edgetrain.sdk.sites.log import read_log
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN

@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import QuorumNotReached
-from edgetrain.history.reading import read_facts
+from edgetrain.server.history.reading import read_facts
 from tests.helpers.rounds.federation import RUN, put_version
 from tests.helpers.sites.operator import SITES, Operator
 

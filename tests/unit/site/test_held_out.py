@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import SiteData, TensorSpec
-from edgetrain.owner.data import read_examples
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.site_data import spec_of
 from tests.helpers.fakes.tasks import LABELS, edited

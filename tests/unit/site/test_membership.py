@@ -7,20 +7,20 @@ from datetime import timedelta
 import pytest
 
 from edgetrain import __version__, keys, limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.enrolling import enrol_key
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.site import membership
+from edgetrain.clients.site.serving import sweep
+from edgetrain.clients.site.wake import Waking
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import AuditRecord, Availability, SiteAnswer, SiteResult, SiteStep, UpdateOffer, WakeMessage
-from edgetrain.device.api import DeviceApi
-from edgetrain.device.enrolling import enrol_key
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataInvalid, DeviceRefused, InvalidRunInput, SiteInvalid
 from edgetrain.federated.sums.tallies import pack_tally
-from edgetrain.owner import layout
-from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.fleet.devices import list_devices
-from edgetrain.site import membership
-from edgetrain.site.serving import sweep
-from edgetrain.site.wake import Waking
-from edgetrain.stores.fleet.enrolling import add_code
-from edgetrain.stores.folder import FolderStore
-from edgetrain.support.p256 import new_key
+from edgetrain.server.state.fleet.enrolling import add_code
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.federation import MemoryExecutions
 from tests.helpers.fakes.stores import MemoryStore

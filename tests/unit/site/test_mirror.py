@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.clients.site.mirror import RECORD, mirror
+from edgetrain.common.text.folders import files_below
 from edgetrain.errors import DataFileInvalid, TransientError
-from edgetrain.site.mirror import RECORD, mirror
-from edgetrain.stores.folder import FolderStore
-from edgetrain.text.folders import files_below
+from edgetrain.storage.folder import FolderStore
 from tests.helpers.fakes.stores import MemoryStore
 
 

@@ -14,11 +14,11 @@ from edgetrain import get_task, new_site, open_site
 from edgetrain.cli import site_budget
 from edgetrain.cli.app import app
 from edgetrain.cli.display.site_log import show_check
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.site.policy_file import read_policy
 from edgetrain.contracts import InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.owner.data import read_examples
 from edgetrain.sdk.sites.checking import ONLY_HERE
-from edgetrain.site.policy_file import read_policy
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.sites.servers import DATA, KEEPER, here, invitation, server

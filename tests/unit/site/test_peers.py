@@ -9,19 +9,19 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
-from edgetrain.api.fleet import members
-from edgetrain.api.runs.messages import RunEntry
-from edgetrain.api.runs.watched_rounds import WatchedRounds
+from edgetrain.clients.shared import layout
 from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.errors import InvalidRunInput, MasksDiffer, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated import weights
 from edgetrain.federated.masking.checks import MASKED
 from edgetrain.federated.masking.ring import sign_extend, view_elements
-from edgetrain.history.reading import read_facts
-from edgetrain.owner import layout
-from edgetrain.reporting.page import report
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.sites.asking import Questions
+from edgetrain.server.api.fleet import members
+from edgetrain.server.api.runs.messages import RunEntry
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.page import report
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import SITES, Operator, PlayedSite
 from tests.helpers.sites.peers import key_of, pin, pin_all

@@ -4,14 +4,14 @@ import numpy as np
 import pytest
 from pydantic import ValidationError
 
+from edgetrain.clients.shared.data import open_tables, read_examples
+from edgetrain.clients.site.describing import columns_of
+from edgetrain.clients.site.places import in_folders
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SiteData, SitePolicy
 from edgetrain.errors import DataFileInvalid
-from edgetrain.owner.data import open_tables, read_examples
+from edgetrain.inputs.tables.persons import number_persons, person_id
 from edgetrain.sdk.sites.checking import check_task
-from edgetrain.site.describing import columns_of
-from edgetrain.site.places import in_folders
-from edgetrain.tables.persons import number_persons, person_id
-from edgetrain.text.remarks import Remarks
 from tests.helpers.fakes.site_data import spec_of
 from tests.helpers.fakes.tasks import LABELS, edited
 

@@ -5,13 +5,13 @@ from dp_accounting import GaussianDpEvent, PoissonSampledDpEvent, SelfComposedDp
 from dp_accounting.rdp import RdpAccountant
 
 from edgetrain import keys
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.handing_over import find_output, read_order
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import REFUSALS
 from edgetrain.errors import RefusalCode
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.owner import layout
-from edgetrain.owner.handing_over import find_output, read_order
 from edgetrain.sdk.sites.log import read_log
-from edgetrain.support.p256 import new_key
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator
 

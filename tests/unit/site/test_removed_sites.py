@@ -5,11 +5,11 @@ from collections.abc import Callable
 import pytest
 
 from edgetrain import keys
-from edgetrain.api.runs.watched_rounds import WatchedRounds
 from edgetrain.contracts import SiteStep
 from edgetrain.errors import QuorumNotReached, SiteInvalid
-from edgetrain.stores.fleet.removals import revoke_site
-from edgetrain.stores.fleet.suspensions import suspend_site
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.state.fleet.removals import revoke_site
+from edgetrain.server.state.fleet.suspensions import suspend_site
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import SITES, Operator
 from tests.helpers.sites.peers import pin_all

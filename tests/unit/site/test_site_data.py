@@ -11,13 +11,13 @@ from pydantic import ValidationError
 from safetensors.numpy import load
 
 from edgetrain import limits
+from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import SiteData, TensorSpec
 from edgetrain.contracts.tasks import TABLE_COLUMNS
 from edgetrain.datasets import class_layout
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
-from edgetrain.owner.data import read_examples
 from edgetrain.sdk.data.client_data import import_clients
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tables import Columns, Date
 from edgetrain.tasks.registry import get_task
@@ -297,7 +297,7 @@ def test_parquet_gives_the_examples_of_csv_where_pyarrow_is_installed(tmp_path, 
     (packed / "a.csv").unlink()
     wanted, read = (read_examples(folder, spec_of(ROWS), "north", SiteData()) for folder in (text, packed))
     assert_same(read, ({"x": wanted.x, **wanted.y}, {"x": wanted.test_x, **wanted.test_y}))
-    monkeypatch.setattr("edgetrain.owner.data.find_spec", lambda _: None)
+    monkeypatch.setattr("edgetrain.clients.shared.data.find_spec", lambda _: None)
     with pytest.raises(DataFileInvalid, match=r"a\.parquet is a Parquet file, which needs pyarrow: .* requirements"):
         read_examples(packed, spec_of(ROWS), "north", SiteData())
 

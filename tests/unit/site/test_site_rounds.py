@@ -9,21 +9,21 @@ import numpy as np
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.data import read_examples
 from edgetrain.contracts import PublishModelRequest, ReportedRound, RunInput, SiteNotes, SiteOutcome
 from edgetrain.errors import ApiUnavailable, ColumnsDiffer, InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
-from edgetrain.history.reading import read_facts
-from edgetrain.owner import layout
-from edgetrain.owner.data import read_examples
-from edgetrain.reporting.page import report
-from edgetrain.reporting.reproduce import federate_command
-from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.sites.log import read_log
-from edgetrain.stores.fleet.site_work import changed
-from edgetrain.stores.rows import row_key
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.reports.page import report
+from edgetrain.server.reports.reproduce import federate_command
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.fleet.site_work import changed
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.rows import row_key
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import SITES, Operator, examples_of, scores
@@ -457,7 +457,7 @@ def slow_down_west(operator: Operator, monkeypatch, step: str, seconds: int):
 
     site = operator.sites["west"]
     site.program, work = Heavy(), getattr(site.worker, step)
-    monkeypatch.setattr("edgetrain.site.worker.TrainingProgram", Heavy)
+    monkeypatch.setattr("edgetrain.clients.site.worker.TrainingProgram", Heavy)
     monkeypatch.setattr(site.worker, step, lambda policy, attempt: work(policy, attempt, operator.now + 5))
     return site
 

@@ -7,15 +7,15 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.shared.rules import check_code
 from edgetrain.contracts import ReportedRound
 from edgetrain.errors import WorkRefused
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.federated.strategies import ditto
-from edgetrain.owner.data import read_examples
-from edgetrain.owner.rules import check_code
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.run_history import read_run_record
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, scores

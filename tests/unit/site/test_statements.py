@@ -7,18 +7,18 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.clients.shared import layout
+from edgetrain.clients.site import describing
 from edgetrain.contracts import ReportedRound, TallyQuestion
-from edgetrain.datasets.tabular.descriptions import describe
+from edgetrain.datasets.tables.descriptions import describe
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.sums.tallies import sum_tallies
-from edgetrain.owner import layout
-from edgetrain.rounds.participants import site_rounds
-from edgetrain.runtime.metrics import tallies
+from edgetrain.models.runtime.metrics import tallies
 from edgetrain.sdk.sites.asking import Questions
-from edgetrain.site import describing
-from edgetrain.stores.base import read_record
-from edgetrain.stores.fleet.site_work import outcomes_of, tallies_in
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.server.rounds.participants import site_rounds
+from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.project import ROOT
 from tests.helpers.rounds.federation import RUN
@@ -80,7 +80,7 @@ def test_beside_noisy_sites_an_exact_one_sends_only_two_counts(operator: Operato
 
 @pytest.mark.parametrize("masks", ["keeper", "peers"])
 def test_an_operator_that_asks_for_exact_tallies_gets_no_sum_with_noisy_sites(operator: Operator, masks, monkeypatch):
-    monkeypatch.setattr("edgetrain.rounds.participants.measuring.NOISY_TALLY_MARK", "")
+    monkeypatch.setattr("edgetrain.server.rounds.participants.measuring.NOISY_TALLY_MARK", "")
     mix_sites(operator, masks)
     operator.collect(1)
     summed = sum_last_tallies(operator)

@@ -5,11 +5,11 @@ from urllib.parse import urlsplit
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.clients.shared import layout, rules
 from edgetrain.contracts import SiteStep
 from edgetrain.errors import ApiUnavailable, TransferUnfinished, WorkRefused
-from edgetrain.owner import layout, rules
 from edgetrain.sdk.data.erasure.updates import delete_updates, has_updates
-from edgetrain.stores.parts import delete_parts, part_key
+from edgetrain.storage.parts import delete_parts, part_key
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, PlayedSite
 

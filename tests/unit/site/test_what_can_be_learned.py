@@ -10,7 +10,7 @@ import pytest
 from edgetrain import get_task, keys
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import weights
-from edgetrain.runtime.programs import load_built
+from edgetrain.models.runtime.programs import load_built
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.sites.operator import SITES, Operator, examples_of

@@ -11,11 +11,12 @@ import grimp
 import pytest
 from packaging.utils import canonicalize_name
 
-from edgetrain.deployment import artifacts
+from edgetrain.common.application import artifacts
+from edgetrain.common.application.sources import find_sources, read_application
 from edgetrain.deployment.packaging import layers
 from edgetrain.deployment.packaging.contexts import site_context
-from edgetrain.deployment.sources import find_sources, read_application
 from edgetrain.deployment.targets import host_target
+from edgetrain.inputs.registry import KINDS
 from stacks.packaging.notebooks import build_notebook_project
 from stacks.packaging.serving import build_serving
 from tests.helpers.locks import locked
@@ -25,13 +26,13 @@ pytestmark = pytest.mark.slow
 
 SUMMARIES = "edgetrain.inputs.*.summaries"
 ENCODERS = ("edgetrain.inputs.*.encode", SUMMARIES)
-READERS = ("edgetrain.inputs.*.source",)
+READERS = tuple(f"edgetrain.datasets.{kind.name}.source" for kind in KINDS)
 #: Artifact -> the modules that are started or loaded by name there. A task's file may use any of `tasks`.
 ENTRY_POINTS = {
     "serve": ("training_jobs.__main__", "training_jobs.serve.*", *ENCODERS),
     "train": ("training_jobs.__main__", "training_jobs.train", "edgetrain.tasks.*", "edgetrain.tables", SUMMARIES),
     "site": ("training_jobs.site.*", *ENCODERS, *READERS),
-    "functions": ("lambdas.*", "edgetrain.lambda_entry.*", *ENCODERS, *READERS),
+    "functions": ("lambdas.*", "edgetrain.deployment.handlers.*", *ENCODERS, *READERS),
     "program": ("edgetrain.tasks.*",),
     "notebook": ("edgetrain.*", "stacks.*", "training_jobs.*"),
 }

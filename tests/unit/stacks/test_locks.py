@@ -10,8 +10,8 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
+from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD
 from edgetrain.deployment.targets import ARCHITECTURES, AWS_GLIBC, AWS_PYTHON, MACHINES
-from edgetrain.support.installation import OF_TASKS, OF_THE_CLOUD
 from tests.helpers.locks import locked
 from tests.helpers.project import ROOT
 

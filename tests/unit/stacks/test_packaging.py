@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment import artifacts, uv
+from edgetrain.common.application import artifacts
+from edgetrain.common.architectures import Architecture
+from edgetrain.deployment import uv
 from edgetrain.deployment.packaging import engine, layers, wheels
 from edgetrain.deployment.packaging.archive import digest, unpacked_bytes, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, with_bytecode
@@ -17,7 +19,6 @@ from edgetrain.deployment.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PART
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, pip_install, uv_install
 from edgetrain.deployment.targets import Target, aws_target, host_target
 from edgetrain.errors import BuildFailed
-from edgetrain.support.architectures import Architecture
 from stacks.project import PROJECT
 from tests.helpers.fakes.checkouts import write_checkout
 from tests.helpers.slow import slow_except
@@ -63,7 +64,7 @@ def installs(monkeypatch: pytest.MonkeyPatch) -> Installs:
     )
     monkeypatch.setattr(layers, "install", fake)
     # To compile all packages would take seconds for each layer. tests/infrastructure/test_layers.py has the whole one.
-    monkeypatch.setattr(artifacts, "FUNCTIONS", ("edgetrain/*.py", "edgetrain/rounds"))
+    monkeypatch.setattr(artifacts, "FUNCTIONS", ("edgetrain/*.py", "edgetrain/server/rounds"))
     return fake
 
 
@@ -204,7 +205,7 @@ def test_what_a_layer_is_made_from_is_its_key(
     assert len(before) == 2
     if changed == "target":
         after = build_layers(aws_target("arm64"), PROJECT, tmp_path)
-        assert "python/edgetrain/runtime/native/libraries/engine-linux-arm64.so" in names(after.code)
+        assert "python/edgetrain/models/runtime/native/libraries/engine-linux-arm64.so" in names(after.code)
     elif changed == "lock":
         lock = tmp_path / "layer-dependencies.lock"
         lock.write_text("numpy==3\n")
@@ -251,7 +252,7 @@ def test_the_code_layer_is_named_by_its_content(
     second = build_layers(AWS, tmp_path / "project", tmp_path).code
     assert second != first
     added = {name for name in names(second) - names(first) if "__pycache__" not in name}
-    assert added == {"python/edgetrain/rounds/start_run.py"}
+    assert added == {"python/edgetrain/server/rounds/start_run.py"}
 
 
 @pytest.mark.slow
@@ -305,6 +306,6 @@ def test_a_missing_python_is_reported_and_its_layers_are_not_reused(
 def test_a_missing_part_of_the_project_is_named(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:
-    (tmp_path / "project" / "edgetrain/rounds/module.py").unlink()
-    with pytest.raises(BuildFailed, match="has no edgetrain/rounds, which the build needs"):
+    (tmp_path / "project" / "edgetrain/server/rounds/module.py").unlink()
+    with pytest.raises(BuildFailed, match="has no edgetrain/server/rounds, which the build needs"):
         build_layers(AWS, tmp_path / "project", tmp_path)

@@ -6,8 +6,8 @@ import boto3
 import pytest
 from botocore.stub import Stubber
 
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.s3 import S3ObjectStore
 
 
 @pytest.fixture(scope="session")

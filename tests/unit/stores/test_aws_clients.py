@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.lambda_entry.lambda_runtime import PATIENT, PROMPT
-from edgetrain.stores.aws_clients import ClientOptions, create_client
+from edgetrain.deployment.handlers.lambda_runtime import PATIENT, PROMPT
+from edgetrain.storage.aws_clients import ClientOptions, create_client
 from localcloud.iam.signatures import verify_signature
 from localcloud.loopback import environ_of, session_with
 from localcloud.wsgi import Request

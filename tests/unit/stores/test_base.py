@@ -7,8 +7,8 @@ import pytest
 from edgetrain.contracts import RoundRequest, Tile
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import MemorySource
-from edgetrain.stores import base
-from edgetrain.stores.base import read_record, sha256_of, write_record
+from edgetrain.storage import base
+from edgetrain.storage.base import read_record, sha256_of, write_record
 from tests.helpers.fakes.stores import MemoryStore
 
 

@@ -11,10 +11,10 @@ from botocore.exceptions import ConnectTimeoutError, EndpointConnectionError, Re
 from botocore.response import StreamingBody
 from botocore.stub import Stubber
 
-from edgetrain.api.refusals import CODES
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
-from edgetrain.stores.central.incoming_images import S3ImageStore
+from edgetrain.server.api.refusals import CODES
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.incoming_images import S3ImageStore
 
 KEYS = {"aws_access_key_id": "a", "aws_secret_access_key": "s", "region_name": "eu-central-1"}
 ROW = [0, 0.9, 0.1, 0.2, 0.5, 0.75]

@@ -12,7 +12,7 @@ from botocore.exceptions import (
 )
 
 from edgetrain.errors import FunctionUnavailable, ObjectNotFound, TransientError
-from edgetrain.stores.failures import cancellation_codes, is_precondition, translated
+from edgetrain.storage.failures import cancellation_codes, is_precondition, translated
 
 
 def client_error(code: str, **more: object) -> ClientError:

@@ -6,7 +6,7 @@ import pytest
 from botocore.stub import Stubber
 
 from edgetrain.errors import DataInvalid, FeedbackNotFound, FeedbackReviewed, ObjectNotFound, TransientError
-from edgetrain.stores.central.feedback import READS, FeedbackStore
+from edgetrain.server.state.central.feedback import READS, FeedbackStore
 from tests.helpers.fakes.feedback import IMAGE, FakeDataBucket, FakeFeedback, FakeTable
 from tests.helpers.fakes.feedback import waiting_feedback as feedback
 

@@ -7,10 +7,10 @@ import os
 
 import pytest
 
+from edgetrain.common.pieces import Pieces
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.stores.base import read_verified
-from edgetrain.stores.folder import FolderStore, PrivateFolder
-from edgetrain.support.pieces import Pieces
+from edgetrain.storage.base import read_verified
+from edgetrain.storage.folder import FolderStore, PrivateFolder
 
 
 @pytest.fixture

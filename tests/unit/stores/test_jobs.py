@@ -6,7 +6,7 @@ from botocore.exceptions import ClientError
 from botocore.stub import Stubber
 
 from edgetrain.errors import TransientError
-from edgetrain.stores.central.jobs import JobUsage, SageMakerJobs
+from edgetrain.server.state.central.jobs import JobUsage, SageMakerJobs
 
 RESOURCES = {"InstanceType": "ml.m5.xlarge", "InstanceCount": 2, "VolumeSizeInGB": 30}
 TOLD = {

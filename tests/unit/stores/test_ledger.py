@@ -8,8 +8,8 @@ from botocore.stub import Stubber
 
 from edgetrain.contracts import Contract, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, TransientError, UpdateLate
-from edgetrain.stores.rows import BATCH_TRIES, CHANGES
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.storage.rows import BATCH_TRIES, CHANGES
 
 ROW = RunRow(run_id="r", task="t", status="RUNNING", execution_arn="arn", created_at="2026-01-01", rounds=3)
 RECEIPT = Receipt(

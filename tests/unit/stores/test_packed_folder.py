@@ -1,8 +1,8 @@
 """Small objects of data sets are in one file, and behave as any others."""
 
 from edgetrain import keys
-from edgetrain.stores.base import sha256_of
-from edgetrain.stores.packed_folder import PACKED_BYTES, PackedFolder
+from edgetrain.storage.base import sha256_of
+from edgetrain.storage.packed_folder import PACKED_BYTES, PackedFolder
 
 
 def test_another_process_reads_all_objects_once_the_index_is_stored(tmp_path):

@@ -2,7 +2,7 @@
 
 import json
 
-from edgetrain.stores.packed_lists import PackedList, list_pieces
+from edgetrain.storage.packed_lists import PackedList, list_pieces
 
 
 def packed(*entries):

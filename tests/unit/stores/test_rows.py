@@ -7,8 +7,8 @@ from botocore.stub import Stubber
 
 from edgetrain.contracts import DeviceRow
 from edgetrain.errors import TransientError
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.rows import CHANGES, TableRows
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.storage.rows import CHANGES, TableRows
 from tests.helpers.fakes.devices import MemoryTable
 
 ROW = DeviceRow(device="d", name="porch", public_key="k", enrolled_at="now")

@@ -9,12 +9,12 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 from botocore.stub import Stubber
 
+from edgetrain.common.pieces import Pieces
+from edgetrain.deployment.handlers.lambda_runtime import PROMPT
 from edgetrain.errors import ObjectNotFound, TransientError
-from edgetrain.lambda_entry.lambda_runtime import PROMPT
-from edgetrain.stores.aws_clients import create_client
-from edgetrain.stores.base import StoredObject, Written
-from edgetrain.stores.s3 import S3ObjectStore
-from edgetrain.support.pieces import Pieces
+from edgetrain.storage.aws_clients import create_client
+from edgetrain.storage.base import StoredObject, Written
+from edgetrain.storage.s3 import S3ObjectStore
 from tests.helpers.s3_requests import HERE, in_base64, put_request, sha, stream
 
 # --- reading -------------------------------------------------------------------------------------------------

@@ -6,8 +6,8 @@ import pytest
 from botocore.stub import Stubber
 
 from edgetrain.errors import DataInvalid, TransientError
-from edgetrain.stores.base import StoredObject, Written
-from edgetrain.stores.s3 import S3ObjectStore, S3Writer
+from edgetrain.storage.base import StoredObject, Written
+from edgetrain.storage.s3 import S3ObjectStore, S3Writer
 from tests.helpers.s3_requests import HERE, in_base64, put_request, sha, stream
 
 

@@ -11,7 +11,7 @@ from botocore.stub import Stubber
 
 from edgetrain import limits
 from edgetrain.errors import TransientError
-from edgetrain.stores.sessions import MAX_SESSIONS, SPARE_SECONDS, RoleSessions, acting, shared_session
+from edgetrain.server.state.sessions import MAX_SESSIONS, SPARE_SECONDS, RoleSessions, acting, shared_session
 
 ROLE = "arn:aws:iam::123456789012:role/client-data"
 NOW = 1_800_000_000.0

@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 import pytest
 
 from edgetrain import keys
-from edgetrain.checks.inputs import parse_input
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, RunNotFound
-from edgetrain.stores import starting
-from edgetrain.stores.run_history import settled
-from edgetrain.stores.starting import resume_run, start_or_resume
+from edgetrain.server.state import starting
+from edgetrain.server.state.run_history import settled
+from edgetrain.server.state.starting import resume_run, start_or_resume
+from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.fakes.federation import ARN, PlayedRun, memory_federation, play
 
 NOON = datetime(2026, 3, 4, 12, 0, 0, tzinfo=UTC)

@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from edgetrain.support.archives import unpack
+from edgetrain.common.archives import unpack
 
 
 def packed(*members: tuple[str, bytes, bytes]) -> bytes:

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 from threadpoolctl import threadpool_info, threadpool_limits
 
+from edgetrain.common import cores
+from edgetrain.common.cores import check_cores, cores_in_words, limited_to, quota_cores, usable_cores
 from edgetrain.errors import UsageError
-from edgetrain.runtime.trainers.thread_limits import VARIABLES, libraries_limited_to, thread_variables
-from edgetrain.support import cores
-from edgetrain.support.cores import check_cores, cores_in_words, limited_to, quota_cores, usable_cores
+from edgetrain.models.runtime.trainers.thread_limits import VARIABLES, libraries_limited_to, thread_variables
 from tests.helpers.fakes.cores import has_cores
 
 V1 = "4:memory:/other\n2:cpu,cpuacct:/docker/1\n0::/\n"

@@ -9,9 +9,9 @@ import pytest
 
 from edgetrain import __version__
 from edgetrain.cli.doctor import machine
+from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD, check_versions, install_command
 from edgetrain.deployment import process
 from edgetrain.errors import VersionNotSupported
-from edgetrain.support.installation import OF_TASKS, OF_THE_CLOUD, check_versions, install_command
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.registry import get_task

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edgetrain.support.pieces import Pieces, PiecesFile, digest_of
+from edgetrain.common.pieces import Pieces, PiecesFile, digest_of
 
 BUFFERS = st.lists(st.binary(max_size=9), max_size=6)
 

@@ -6,7 +6,7 @@ from urllib.request import Request
 import pytest
 import urllib3
 
-from edgetrain.support import proxies
+from edgetrain.common import proxies
 from localcloud.proxies import reached_directly
 
 API = "https://abc.execute-api.eu-west-1.amazonaws.com/detections"

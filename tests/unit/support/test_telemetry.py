@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from edgetrain.lambda_entry.lambda_runtime import Handler, Telemetry, stem_of
-from edgetrain.support import telemetry
-from edgetrain.support.telemetry import KINDS, Measures
+from edgetrain.common import telemetry
+from edgetrain.common.telemetry import KINDS, Measures
+from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry, stem_of
 from tests.helpers.rounds.handlers import STATES, Context
 from tools import metrics, pages
 
@@ -153,7 +153,7 @@ def package_logger(monkeypatch: pytest.MonkeyPatch) -> Iterator[logging.Logger]:
 def test_lines_of_the_steps_are_structured_and_name_run_round_and_client(
     capsys: pytest.CaptureFixture[str], package_logger: logging.Logger
 ) -> None:
-    steps = logging.getLogger("edgetrain.rounds.train_client")
+    steps = logging.getLogger("edgetrain.server.rounds.train_client")
 
     def step(_event: dict[str, Any]) -> dict[str, Any]:
         steps.info("client trained", extra={"client": "writer-7"})

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.prediction.onnx_model import load_onnx_runtime
-from edgetrain.support.usage_reports import OPT_OUTS, disable_usage_reports
+from edgetrain.common.usage_reports import OPT_OUTS, disable_usage_reports
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from tests.helpers.project import ROOT
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.support.whole_files import create_folder, write_files
+from edgetrain.common.whole_files import create_folder, write_files
 
 
 def test_a_folder_appears_when_it_is_complete(tmp_path):

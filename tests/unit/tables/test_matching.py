@@ -4,9 +4,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from edgetrain.inputs.tables.matching import match_columns, match_names
+from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.tables import Category, Columns, Date, Number
-from edgetrain.tables.matching import match_columns, match_names
-from edgetrain.tables.table import table_of_frame
 
 ROWS = {
     "Heat": [70.5, None, 64.0, 81.0],

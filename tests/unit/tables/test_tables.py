@@ -13,9 +13,9 @@ from hypothesis import given, seed
 from hypothesis import strategies as st
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables import reading
+from edgetrain.inputs.tables import reading
 from tests.helpers.fakes.tables import table_source
 from tests.helpers.fakes.tasks import edited
 from tests.helpers.workbooks import write_open_document, write_workbook

@@ -11,17 +11,17 @@ from edgetrain.contracts import ClientSettings
 from edgetrain.errors import DataFileInvalid, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode
-from edgetrain.prediction.onnx_model import load_onnx_runtime
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.tasks.settings import list_settings
 from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.preparing import prepared
+from edgetrain.tasks.export.keras_files import save_keras
+from edgetrain.tasks.export.onnx_files import save_onnx
 from edgetrain.tasks.files.loading import task_of_model
-from edgetrain.tasks.keras_files import save_keras
-from edgetrain.tasks.onnx_files import save_onnx
 from tests.helpers.fakes.tasks import edited
 
 pytestmark = pytest.mark.tensorflow

@@ -11,14 +11,14 @@ import pytest
 from keras import Input, Sequential, layers
 
 from edgetrain import keys
+from edgetrain.common.installation import install_command
 from edgetrain.contracts import DetectorSpec, TaskSpec, TensorSpec
 from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.litert_engine import LiteRTEngine
-from edgetrain.runtime.native.engine import NativeEngine
-from edgetrain.runtime.native.library import load_library
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.support.installation import install_command
+from edgetrain.models.runtime.litert_engine import LiteRTEngine
+from edgetrain.models.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.library import load_library
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler import building, built_programs, exporting, templates
 from edgetrain.tasks.compiler.building import BuiltProgram, build_program, default_cache, load_or_build
 from edgetrain.tasks.compiler.checking import check_program

@@ -5,7 +5,7 @@ import pytest
 import tensorflow as tf
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.losses import centres
 from edgetrain.tasks.compiler.lowering.centres import targets_of

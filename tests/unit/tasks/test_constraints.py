@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated.protocol.assignment import make_client_rng
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.variables import program_variables
 from tests.helpers.models.layer_table import CLASSES, VECTOR, bounded
 from tests.helpers.models.networks import exported_of

@@ -5,9 +5,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import DetectorInput, DetectorSpec
-from edgetrain.runtime.detector import Detector
-from edgetrain.tasks.detr import description as detr
-from edgetrain.tasks.detr.conversion import convert, decoder_of
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.tasks.pretrained.detr import description as detr
+from edgetrain.tasks.pretrained.detr.conversion import convert, decoder_of
 from tests.helpers.fakes.detr import QUERIES, reference, tiny_weights
 
 #: Neither square nor a multiple of the strides.

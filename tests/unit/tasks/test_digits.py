@@ -8,8 +8,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import TaskNotFound
 from edgetrain.federated import weights
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin import digits
 from edgetrain.tasks.partition import dirichlet
 from edgetrain.tasks.registry import get_task, task_names

@@ -5,7 +5,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 

@@ -7,7 +7,7 @@ from keras import Input, Model, Sequential, layers
 from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.federated import weights
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.frozen_prefix import frozen_numbers, halves_of

@@ -8,13 +8,13 @@ from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.tasks.backbone_table import BACKBONES, EFFICIENTNET, find_backbones
 from edgetrain.tasks.compiler.building import collect_notices, licence_files
 from edgetrain.tasks.compiler.built_programs import program_id_of
 from edgetrain.tasks.compiler.converting import Signature, program_of
 from edgetrain.tasks.compiler.half_precision import halve_kernels, must_keep_bytes, shrink_file
 from edgetrain.tasks.copies import copy_of
-from edgetrain.tasks.kernel_grids import round_to_grid
+from edgetrain.tasks.pretrained.kernel_grids import round_to_grid
+from edgetrain.tasks.pretrained.table import BACKBONES, EFFICIENTNET, find_backbones
 from tests.helpers.linear import make_spec
 
 pytestmark = pytest.mark.tensorflow

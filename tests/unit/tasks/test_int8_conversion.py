@@ -11,15 +11,15 @@ from keras import Input, Model, layers
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.detection.centres import BOXES, LOGITS, NO_CENTRE, read_answer
 from edgetrain.errors import ModelDiverged, UsageError
 from edgetrain.federated.templates import fill_template
-from edgetrain.runtime.detector import Detector
-from edgetrain.runtime.frozen_model import FrozenModel
-from edgetrain.runtime.metrics.evaluation import detections_in
+from edgetrain.models.detection.centres import BOXES, LOGITS, NO_CENTRE, read_answer
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.models.runtime.metrics.evaluation import detections_in
 from edgetrain.tasks.compiler import exporting, freezing, templates, variables
 from edgetrain.tasks.compiler.half_precision import operator_of
-from edgetrain.tasks.int8.conversion import NAMES, convertible, to_int8
+from edgetrain.tasks.export.int8.conversion import NAMES, convertible, to_int8
 from tests.helpers.fakes import squares
 
 pytestmark = pytest.mark.tensorflow

@@ -6,13 +6,13 @@ import pytest
 
 from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
 from edgetrain.federated.weights import decode
-from edgetrain.prediction.onnx_model import load_onnx_runtime
-from edgetrain.runtime.training_program import TrainingProgram
-from edgetrain.tasks import onnx_files
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
-from edgetrain.tasks.keras_files import compare_outputs, keras_model, save_keras
-from edgetrain.tasks.onnx_files import save_onnx
+from edgetrain.tasks.export import onnx_files
+from edgetrain.tasks.export.keras_files import compare_outputs, keras_model, save_keras
+from edgetrain.tasks.export.onnx_files import save_onnx
 from tests.helpers.fakes.programs import SPEC
 
 pytestmark = pytest.mark.tensorflow

@@ -12,9 +12,9 @@ from edgetrain import keys
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.weights import decode
-from edgetrain.runtime import signatures
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler import exporting, variables
 from edgetrain.tasks.compiler.building import build_program

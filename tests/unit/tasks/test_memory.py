@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 from safetensors.numpy import save_file
 
+from edgetrain.common import phases
 from edgetrain.contracts import ClientSettings, Schedule
 from edgetrain.errors import TaskInvalid
 from edgetrain.sdk.tasks.settings import list_settings
 from edgetrain.tables import Category, Columns, Date, Number
-from edgetrain.tasks import phases
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files import beside, memory, observations, recording, stand_ins, without_keras
 from edgetrain.tasks.files.loading import _run

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.application.files import bundled_file
 from edgetrain.contracts import DetectorSpec
-from edgetrain.deployment.files import bundled_file
 from edgetrain.errors import PackageMissing
 from edgetrain.tasks.builtin import objects
 

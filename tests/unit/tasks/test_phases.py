@@ -9,10 +9,10 @@ import threading
 import pytest
 
 from edgetrain.cli import console
-from edgetrain.sdk.reporter import Bars, Notes
-from edgetrain.tasks import phases
-from edgetrain.tasks.phases import BUILDING, CHECKING, CLEAR, CONVERTING, IMPORTING, Display, phase, shown
-from edgetrain.tasks.silence import quiet
+from edgetrain.common import phases
+from edgetrain.common.phases import BUILDING, CHECKING, CLEAR, CONVERTING, IMPORTING, Display, phase, shown
+from edgetrain.common.quiet import quiet
+from edgetrain.common.reporter import Bars, Notes
 
 
 @pytest.fixture

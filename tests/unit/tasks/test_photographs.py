@@ -11,14 +11,15 @@ from PIL import Image
 import edgetrain
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, TensorSpec
-from edgetrain.detection.images import resize
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.runtime.frozen import measure
-from edgetrain.sdk.data.options import DataOptions
-from edgetrain.tasks import backbones, mobilenet
+from edgetrain.datasets.options import DataOptions
+from edgetrain.inputs.images.decoding import resize
+from edgetrain.models.runtime.frozen import measure
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
+from edgetrain.tasks.pretrained import mobilenet
 from edgetrain.tasks.registry import get_task
 from tools.coins import write_set
 
@@ -81,7 +82,7 @@ def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_images(federate
 
 
 def test_a_run_has_the_tasks_defaults_and_small_updates_that_verify(federated):
-    from edgetrain.stores.folder import FolderStore
+    from edgetrain.storage.folder import FolderStore
 
     folder, run = federated[0], federated[1].run
     assert (run.input.strategy.name, run.client.mirror, run.client.shared_moments) == ("fedavgm", True, True)

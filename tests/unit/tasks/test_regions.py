@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 import tensorflow as tf
 
-from edgetrain.detection.centres import OBJECT_SIZE
-from edgetrain.runtime import signatures
+from edgetrain.models.detection.centres import OBJECT_SIZE
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.losses import centres
 from edgetrain.tasks.compiler.lowering import regions

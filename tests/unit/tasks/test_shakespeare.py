@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated import templates, weights
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.plays import lines_of_role
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS, LENGTH, Shakespeare, examples_of
 from edgetrain.tasks.compiler.building import load_or_build

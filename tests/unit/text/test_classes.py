@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.text.classes import Classes
+from edgetrain.common.text.classes import Classes
 
 WEATHER = Classes(("dry", "Größe", "wet day"))
 

@@ -1,6 +1,6 @@
 """Select the files of a folder."""
 
-from edgetrain.text.folders import files_below, files_in
+from edgetrain.common.text.folders import files_below, files_in
 
 
 def test_endings_may_be_in_capitals_and_hidden_files_are_left_out(tmp_path):

@@ -7,8 +7,8 @@ from pathlib import Path
 import ijson
 import pytest
 
+from edgetrain.common.text.json_files import read_entries, read_json, read_member, read_members
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.json_files import read_entries, read_json, read_member, read_members
 from tests.helpers.json_faults import FAULTS
 
 TEXT = '{"größe": 1.5, "images": [{"id": 1, "of": {"a": 2}}, {"id": 2.0}], "users": {"f1": [1], "f2": [2]}}'

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.json_text import JsonInvalid, parse_json
 from tests.helpers.json_faults import FAULTS
 
 #: Further texts that are rejected, with column and cause.

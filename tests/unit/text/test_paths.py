@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.text.paths import from_home
+from edgetrain.common.text.paths import from_home
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from edgetrain.text.printable import printable, printable_json, shortened
+from edgetrain.common.text.printable import printable, printable_json, shortened
 
 #: Terminal escape sequences: write to the clipboard, erase a line, set the title, a short form of C1, a link.
 ESCAPES = ("\x1b]52;c;eA==\x07", "\x1b[2K", "\x1b]0;title\x07", "\x9b2J", "\x1b]8;;https://example.org\x1b\\x")

@@ -2,8 +2,8 @@ import codecs
 
 import pytest
 
+from edgetrain.common.text.decoding import decode, open_utf8
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.decoding import decode, open_utf8
 
 TEXT = "größe;label\n1;klein\n"
 

@@ -1,6 +1,6 @@
 import pytest
 
-from edgetrain.text.values import flag_of, number_of, share_of, whole_of
+from edgetrain.common.text.values import flag_of, number_of, share_of, whole_of
 
 
 @pytest.mark.parametrize("value", [640, 640.0, "640", " 640.0 "])

@@ -5,8 +5,8 @@ import json
 import numpy as np
 import pytest
 
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.box_sets import write_files
 from tests.helpers.fakes.coco import write

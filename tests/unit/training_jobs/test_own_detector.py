@@ -7,10 +7,10 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.detection.views import Views
+from edgetrain.datasets.options import DataOptions
 from edgetrain.federated import weights
-from edgetrain.runtime.features import Features
-from edgetrain.sdk.data.options import DataOptions
+from edgetrain.models.detection.views import Views
+from edgetrain.models.runtime.features import Features
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.runtime.frozen import answers_of
+from edgetrain.models.runtime.frozen import answers_of
 from edgetrain.tasks.registry import get_task
 from training_jobs import outputs
 from training_jobs.outputs import KERAS_FILE, SAVED_MODEL, write_model_formats

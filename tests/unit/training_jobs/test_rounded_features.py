@@ -3,14 +3,14 @@
 import numpy as np
 import pytest
 
-from edgetrain.detection.views import GENTLE, FixedView
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.protocol.features import FEATURES, list_program_features
-from edgetrain.runtime.features import SIZE_VARIABLE, Features, images_of
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.detection.views import GENTLE, FixedView
+from edgetrain.models.runtime.features import SIZE_VARIABLE, Features, images_of
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.builtin.detection import answer_layer
-from edgetrain.tasks.rounding import round_features
+from edgetrain.tasks.pretrained.rounding import round_features
 from tests.helpers.models.viewed import Tiny, spied
 from training_jobs.fitting import fit
 from training_jobs.folders import FEATURES_VARIABLE

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.contracts import SiteStep
 from edgetrain.contracts.sites.hyperparameters import event_of, policy_parts
 from edgetrain.errors import SiteInvalid
-from edgetrain.site.policy_file import policy_of
 from training_jobs.folders import BASE_VARIABLE, JobFolders
 
 SITE = {"name": "north", "account": "111122223333", "operator": "123456789012", "api": "https://api.example"}

@@ -14,7 +14,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import JOB_METRICS, TaskSpec
 from edgetrain.federated import weights
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.registry import get_task

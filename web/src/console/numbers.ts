@@ -1,4 +1,4 @@
-/** Formats numbers and times, as the HTML report does (`edgetrain/reporting/numbers.py`). */
+/** Formats numbers and times, as the HTML report does (`edgetrain/server/reports/numbers.py`). */
 
 export const LOCALE = "en-GB";
 

@@ -1,4 +1,4 @@
-/** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/reporting/style.py`). */
+/** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/server/reports/style.py`). */
 
 import { failureOf, messageFor } from "../failures";
 import { linkTo, type PageName } from "../links";

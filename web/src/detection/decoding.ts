@@ -1,4 +1,4 @@
-/** Converts a detector's raw outputs to detections, like `edgetrain/detection/{boxes,detections}.py` (golden vectors
+/** Converts a detector's raw outputs to detections, like `edgetrain/models/detection/{boxes,detections}.py` (golden vectors
  * compare them).
  */
 

@@ -1,4 +1,4 @@
-/** Resizes an image to a detector's input, bit for bit like `resize` in `edgetrain/detection/images.py` (Pillow's
+/** Resizes an image to a detector's input, bit for bit like `resize` in `edgetrain/inputs/images/decoding.py` (Pillow's
  * BILINEAR).
  */
 

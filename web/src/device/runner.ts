@@ -1,4 +1,4 @@
-/** Runs a model with LiteRT.js, in the same steps as `edgetrain/prediction/predictor.py`. */
+/** Runs a model with LiteRT.js, in the same steps as `edgetrain/models/inference/predictor.py`. */
 
 import { type CompiledModel, loadAndCompile, Tensor } from "@litertjs/core";
 

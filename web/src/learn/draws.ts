@@ -1,5 +1,5 @@
 /** Draws a client's random numbers, such as the order of its examples: the same as `make_client_rng` in
- * `edgetrain/runtime/steps.py`.
+ * `edgetrain/models/runtime/steps.py`.
  *
  * The generator is NumPy's `default_rng`: M. E. O'Neill's PCG64 (XSL-RR, "PCG: A Family of Simple Fast Space-Efficient
  * Statistically Good Algorithms for Random Number Generation", 2014), seeded with her `seed_seq` of 128 bits.

@@ -1,4 +1,4 @@
-/** The clients' optimizers, like `edgetrain/runtime/optimizers.py`, which has the equations. */
+/** The clients' optimizers, like `edgetrain/models/runtime/optimizers.py`, which has the equations. */
 
 import type { Settings } from "./ticket";
 

@@ -1,5 +1,5 @@
 /** Computes the moving means and variances of a model from a client's own examples, like
- * `edgetrain/runtime/norm_statistics.py`, which has the equations.
+ * `edgetrain/models/runtime/norm_statistics.py`, which has the equations.
  */
 
 import type { Draws } from "./draws";

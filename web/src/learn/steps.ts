@@ -1,4 +1,4 @@
-/** Trains a client in batches, like `edgetrain/runtime/steps.py` and `program.py`, which have the equations. */
+/** Trains a client in batches, like `edgetrain/models/runtime/steps.py` and `program.py`, which have the equations. */
 
 import type { Draws } from "./draws";
 import { Adam, type Optimizer, ofOptimizer, optimizerOf } from "./optimizers";

@@ -1,4 +1,4 @@
-/** Trains the global model on the drawings, and creates the update, like `edgetrain/rounds/train_client.py`. */
+/** Trains the global model on the drawings, and creates the update, like `edgetrain/server/rounds/train_client.py`. */
 
 import { Draws } from "./draws";
 import { encodeUpdate, UpdateTooLarge } from "./formats";

@@ -18,7 +18,7 @@ const SPELLINGS = [
   [SECONDS.h, /^(h|hours?)$/],
   [SECONDS.d, /^(d|days?)$/],
 ] as const;
-/** `NAME` in `edgetrain/tables/clocks.py`. */
+/** `NAME` in `edgetrain/inputs/tables/clocks.py`. */
 export const CLOCK_NAME =
   /^((unix|epoch|utc|gps|sys(tem)?|device|sensor|sample|log|event|arrival|creation|boot|rel(ative)?|elapsed|seconds)[ ._-]*)?(t|ts|time|.*time[ _]?stamp|date([ _]?time)?|uptime|elapsed|clock|epoch|ticks?|millis|micros|nanos|zeit(stempel)?|temps|tiempo)([ ._([/-]*([mnuμ]?s(ecs?)?|(milli|micro|nano)?(s|seconds)|min(utes)?|h(ours)?|d(ays)?|utc|unix)[)\]]?)?$/;
 /** Minutes and seconds, which is all that a spreadsheet shows of a time with fractions. */

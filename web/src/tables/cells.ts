@@ -1,4 +1,4 @@
-/** Reads a cell as a number or a gap, like `edgetrain/text/numbers.py` and `edgetrain/tables/cells.py`. NaN means that
+/** Reads a cell as a number or a gap, like `edgetrain/common/text/numbers.py` and `edgetrain/inputs/tables/cells.py`. NaN means that
  * it is not a number.
  */
 

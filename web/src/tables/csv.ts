@@ -8,7 +8,7 @@ import { plain, stripped } from "./text";
 const SEPARATORS = [",", ";", "\t", "|"];
 /** Rows among which the header is searched. */
 const TOP = 100;
-/** Those of `edgetrain/text/code_pages.py` that browsers have, in its order. */
+/** Those of `edgetrain/common/text/code_pages.py` that browsers have, in its order. */
 const CODE_PAGES = [
   ...[1252, 1250, 1251, 1253, 1254, 1257, 1255, 1256, 1258].map((page) => `windows-${page}`),
   ...["gb18030", "shift_jis", "euc-kr", "big5", "macintosh", "ibm866", "koi8-r"],

@@ -1,4 +1,4 @@
-/** A table of text cells, like `edgetrain/tables/table.py`. */
+/** A table of text cells, like `edgetrain/inputs/tables/table.py`. */
 
 import { inputFailure } from "../failures";
 import { listed, plain } from "./text";

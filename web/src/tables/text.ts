@@ -1,4 +1,4 @@
-/** Compares text and recognises yes and no, like `edgetrain/text/{classes,values,answers}.py`. */
+/** Compares text and recognises yes and no, like `edgetrain/common/text/{classes,values,answers}.py`. */
 
 /** Python's white space, which is not quite JavaScript's. */
 const SPACE = "[\\t-\\r\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]+";

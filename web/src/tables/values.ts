@@ -1,4 +1,4 @@
-/** Reads each cell by what is known from the training data, like `edgetrain/tables/{values,marks}.py`. */
+/** Reads each cell by what is known from the training data, like `edgetrain/inputs/tables/{values,marks}.py`. */
 
 import { inputFailure } from "../failures";
 import { findReadings, isForeign, isGap, type Mark, numberIn, numberOf, proofs, textOf } from "./cells";

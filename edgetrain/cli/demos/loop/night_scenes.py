@@ -9,11 +9,11 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.datasets.synthetic.scenes import SIDE, Placed, draw_at_night
-from edgetrain.detection.centres import OBJECT_NUMBERS
-from edgetrain.detection.detections import Detection
-from edgetrain.detection.drawing import draw
-from edgetrain.detection.images import read_image
-from edgetrain.detection.scoring import average_precision
+from edgetrain.inputs.images.decoding import read_image
+from edgetrain.models.detection.centres import OBJECT_NUMBERS
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.drawing import draw
+from edgetrain.models.detection.scoring import average_precision
 
 SEED: Final = 11
 #: Smallest intersection over union of a correct detection.

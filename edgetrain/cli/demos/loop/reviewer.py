@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from edgetrain.cli.demos.loop.device import TASK
 from edgetrain.cli.demos.loop.night_scenes import Sight
-from edgetrain.stores.central.feedback import FeedbackStore
+from edgetrain.server.state.central.feedback import FeedbackStore
 
 
 def review(feedback: FeedbackStore, wrong: Mapping[str, Sight], most: int) -> int:

@@ -26,8 +26,8 @@ from edgetrain.sdk.feedback.access import connect_feedback
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.trainings import connect_trainings, ended, follow, start_training
-from edgetrain.stores.fleet.enrolling import enrol
-from edgetrain.stores.fleet.rollouts import Rollouts
+from edgetrain.server.state.fleet.enrolling import enrol
+from edgetrain.server.state.fleet.rollouts import Rollouts
 from edgetrain.tasks.registry import get_task
 
 #: The stacks of the demo; their dependencies are deployed with them.

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.support.array_types import Float64
+from edgetrain.common.array_types import Float64
 
 #: Rows that are changed at once, so that they stay in the processor's cache.
 BLOCK: Final = 16

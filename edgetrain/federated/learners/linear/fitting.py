@@ -5,9 +5,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Float64
 from edgetrain.federated.learners.linear.algebra import RidgeSystem, multiply
 from edgetrain.federated.learners.trees.arithmetic import compute_log
-from edgetrain.support.array_types import Float64
 
 #: The penalties that are tried, for features with a variance of 1.
 PENALTIES: Final = np.sqrt(np.ldexp(1.0, np.arange(-48, 36)))

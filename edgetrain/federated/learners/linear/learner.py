@@ -7,6 +7,8 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.array_types import Array, Float64, Int64
+from edgetrain.common.text.names import listed
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.learners import RescaledLinear
 from edgetrain.errors import DataInvalid, TaskInvalid
@@ -15,8 +17,6 @@ from edgetrain.federated.learners.linear.algebra import multiply
 from edgetrain.federated.learners.linear.fitting import calibrate, fit_ridge
 from edgetrain.federated.learners.linear.products import MAX_LIMB, add_products, compute_range, read_sums, split_digits
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, to_float32
-from edgetrain.support.array_types import Array, Float64, Int64
-from edgetrain.text.names import listed
 
 #: Labels and a few features, which may be a table's raw columns, get twice the digits of a backbone's many features.
 LONG, SHORT, MAX_LONG_FEATURES = 4, 2, 256

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.support.array_types import Float64, Int64
+from edgetrain.common.array_types import Float64, Int64
 
 DIGIT_BITS: Final = 18
 LIMB_BITS: Final = 2 * DIGIT_BITS

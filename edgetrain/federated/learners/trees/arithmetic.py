@@ -7,9 +7,9 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.forest import LARGEST
-from edgetrain.support.array_types import Array, Float32, Float64, Int64
 
 #: `frexp` gives float32 the exponents -148 to 128, and mantissas of 24 bits.
 MIN_EXPONENT, EXPONENTS, MANTISSA = -148, 277, 24

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 import numpy as np
 from ai_edge_litert import schema_py_generated as schema
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.model_writer import ModelWriter, Operator, Tensor
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import LARGEST, Forest
 from edgetrain.federated.learners.trees.objective import Objective
-from edgetrain.support.array_types import Array
-from edgetrain.support.model_writer import ModelWriter, Operator, Tensor
 
 
 class _Graph(ModelWriter):

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from edgetrain.common.array_types import Float32
 from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
 from edgetrain.errors import TaskInvalid
-from edgetrain.support.array_types import Float32
 
 
 class Feature(NamedTuple):

@@ -7,10 +7,10 @@ from typing import Final, Self
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.learners.base import Model
 from edgetrain.federated.learners.trees.features import Feature
-from edgetrain.support.array_types import Array, Float32
 
 #: The threshold that no value exceeds.
 LARGEST: Final = float(np.finfo(np.float32).max)

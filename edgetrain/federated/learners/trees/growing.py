@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, sum_in_order, to_float32
@@ -14,7 +15,6 @@ from edgetrain.federated.learners.trees.forest import LARGEST, Forest
 from edgetrain.federated.learners.trees.objective import UNIT
 from edgetrain.federated.learners.trees.plan import Plan
 from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
-from edgetrain.support.array_types import Array, Float32, Float64, Int64
 
 #: The largest step of a logit. Newton's step overshoots if a class is rare or was thought impossible.
 MAX_LOGIT_STEP: Final = 4.0

@@ -1,11 +1,11 @@
-"""The loops over a client's examples, in NumPy. `edgetrain.runtime.native.trees` computes the same bits in C."""
+"""The loops over a client's examples, in NumPy. `edgetrain.models.runtime.native.trees` computes the same bits in C."""
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan
 from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
-from edgetrain.support.array_types import Array, Float32, Float64, Int64
 
 
 class Kernels:

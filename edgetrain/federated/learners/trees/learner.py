@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.learners import Trees
 from edgetrain.errors import TaskInvalid
@@ -20,7 +21,6 @@ from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective, Scales
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channels, count_terms
 from edgetrain.federated.learners.trees.planning import Planner, count_leaves
-from edgetrain.support.array_types import Array, Float32, Float64, Int64
 
 #: Unless the task sets `sums`, an update has at most 1 MB. Only very many columns or classes get more, up to 16 MB.
 USUAL_SUMS: Final = 124_000

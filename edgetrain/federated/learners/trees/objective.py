@@ -5,6 +5,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.learners.trees.arithmetic import (
     MOMENTS,
@@ -18,7 +19,6 @@ from edgetrain.federated.learners.trees.arithmetic import (
 from edgetrain.federated.learners.trees.forest import LARGEST, Forest
 from edgetrain.federated.learners.trees.plan import count_terms
 from edgetrain.federated.learners.trees.quantiles import SMALLEST
-from edgetrain.support.array_types import Array, Float32, Float64, Int64
 
 #: The integer for a typical gradient. One that is more than 65,536 times as large is clipped.
 UNIT: Final = 2**16

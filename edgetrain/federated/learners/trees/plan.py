@@ -5,9 +5,9 @@ from typing import Final, Self
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Int64
 from edgetrain.federated.learners.base import WORK, Model
 from edgetrain.federated.learners.trees.forest import Forest, is_within, read_tensors, require_valid
-from edgetrain.support.array_types import Array, Float32, Int64
 
 #: The most bins of a number's histogram, and the most scores in any histogram. trees.c relies on the latter.
 MAX_BINS: Final = 16

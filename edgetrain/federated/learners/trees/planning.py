@@ -6,6 +6,7 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32
 from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import compute_log, draw_uniform, sum_in_order
@@ -14,7 +15,6 @@ from edgetrain.federated.learners.trees.forest import LARGEST, Forest
 from edgetrain.federated.learners.trees.growing import Growth
 from edgetrain.federated.learners.trees.plan import MAX_BINS, MAX_SCORES, Plan, count_channels, count_terms, list_leaves
 from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
-from edgetrain.support.array_types import Array, Float32
 
 #: The most leaves that a tree splits in a round.
 MAX_SPLITS: Final = 32

@@ -8,10 +8,10 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array, Float32, Int64
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import LARGEST
-from edgetrain.support.array_types import Array, Float32, Int64
 
 MIN_CELLS, MAX_CELLS, CELLS_PER_CANDIDATE = 32, 1024, 4
 #: The first rounds refine the grid. Later counts are for clients that were missing until then.

@@ -16,9 +16,9 @@ from edgetrain.sdk.data.erasure.updates import delete_updates, has_updates, list
 from edgetrain.sdk.data.erasure.versions import GetPublisher, erase_in_versions
 from edgetrain.sdk.documents import ErasedDocument
 from edgetrain.sdk.models.registry import list_models
-from edgetrain.stores.base import find_record, read_record
-from edgetrain.stores.central.trainings import training_ids
-from edgetrain.stores.current_task import find_index
+from edgetrain.server.state.central.trainings import training_ids
+from edgetrain.server.state.current_task import find_index
+from edgetrain.storage.base import find_record, read_record
 
 
 def erase_client(

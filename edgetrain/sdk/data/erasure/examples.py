@@ -7,12 +7,12 @@ from collections.abc import Iterable, Sequence
 from edgetrain import keys
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.inputs.tables.columns import UNMARKED_GAPS
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.erasure.successors import has_client, store_successor
 from edgetrain.sdk.data.task_data import make_current
-from edgetrain.stores.base import ObjectStore, read_record
-from edgetrain.stores.current_task import find_index, replace_index
-from edgetrain.tables.columns import UNMARKED_GAPS
+from edgetrain.server.state.current_task import find_index, replace_index
+from edgetrain.storage.base import ObjectStore, read_record
 
 
 def read_indexes(data: ObjectStore, task: str) -> list[DataIndex]:

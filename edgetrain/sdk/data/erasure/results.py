@@ -5,7 +5,7 @@ from edgetrain.contracts import Contract, ScoredModel
 from edgetrain.contracts.quality import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.stores.base import ObjectStore, find_record, write_record
+from edgetrain.storage.base import ObjectStore, find_record, write_record
 
 
 def erase_run_results(runs: ObjectStore, run_id: str) -> None:

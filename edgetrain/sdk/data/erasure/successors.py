@@ -19,8 +19,8 @@ from edgetrain.sdk.data.encoding import count_labels
 from edgetrain.sdk.data.sampled_tests import HeldOutSample
 from edgetrain.sdk.data.stored_images import PARTS, VALIDATION
 from edgetrain.sdk.data.task_data import Y, compute_sha256, store, store_index
-from edgetrain.stores.base import ObjectStore, read_verified
-from edgetrain.stores.central.coco_files import write_part
+from edgetrain.server.state.central.coco_files import write_part
+from edgetrain.storage.base import ObjectStore, read_verified
 
 Tensors = Mapping[str, npt.NDArray[Any]]
 Coco = dict[str, Any]

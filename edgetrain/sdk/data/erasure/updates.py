@@ -2,8 +2,8 @@
 
 from edgetrain import keys
 from edgetrain.contracts import Deletion, SealedRound
-from edgetrain.stores.base import ObjectStore, StoredVersion, find_record
-from edgetrain.stores.deletions import RoundContent, content_of, delete_content
+from edgetrain.server.state.deletions import RoundContent, content_of, delete_content
+from edgetrain.storage.base import ObjectStore, StoredVersion, find_record
 
 
 def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, RoundContent]:

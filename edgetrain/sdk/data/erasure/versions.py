@@ -10,16 +10,16 @@ from functools import partial
 from pathlib import Path
 
 from edgetrain import keys
+from edgetrain.common.archives import pack, unpack
+from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import Manifest, ServedPointer, TrainedModel
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import DataInvalid
 from edgetrain.sdk.data.erasure.results import delete_prefix
 from edgetrain.sdk.data.task_data import compute_sha256
-from edgetrain.stores.base import ObjectStore, find_record, parse_record
-from edgetrain.stores.central.coco_files import JSON
-from edgetrain.stores.fleet.publisher import Publisher
-from edgetrain.support.archives import pack, unpack
-from edgetrain.support.p256 import is_signed
+from edgetrain.server.state.central.coco_files import JSON
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.storage.base import ObjectStore, find_record, parse_record
 
 GetPublisher = Callable[[], Publisher]
 

@@ -7,16 +7,16 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.checks.run_options import OPTIONS
+from edgetrain.common.text.figures import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import main_metric
+from edgetrain.datasets.tables.with_trees import choose_trees_file, find_label_column, is_generated
 from edgetrain.keys import is_id
 from edgetrain.sdk.tasks.growth_advice import TaskData
-from edgetrain.sdk.tasks.with_trees import choose_trees_file, find_label_column, is_generated
+from edgetrain.server.validation.run_options import OPTIONS
 from edgetrain.tasks.base import Task
-from edgetrain.text.figures import format_metric
 
 #: Options with their new values. None leaves one out.
 Changes = Mapping[str, str | int | float | None]

@@ -6,12 +6,12 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
+from edgetrain.common.jackknife import compute_margin
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.runtime.metrics.tallies import Tally, examples_of, metrics_of
-from edgetrain.support.array_types import Array
-from edgetrain.support.jackknife import compute_margin
+from edgetrain.models.runtime.metrics.tallies import Tally, examples_of, metrics_of
 
 #: The tallies of a baseline's model and of the run's, on one group of examples.
 Pair = tuple[Tally, Tally]

@@ -4,26 +4,26 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from edgetrain.checks.run import check_run
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.reporter import Reporter
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.datasets.tabular.source import TableSource
+from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
 from edgetrain.federated.auxiliary_tensors import Tensors
-from edgetrain.history.facts import RunFacts
-from edgetrain.reporting.baselines import conclude
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
-from edgetrain.sdk.reporter import Reporter
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND, advise_trees, list_advice, name_trees_task
 from edgetrain.sdk.simulation.baselines.rows import Rows
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.sdk.simulation.clients import PROGRAMS
-from edgetrain.stores.run_context import StoredContext
-from edgetrain.support.cores import usable_cores
-from edgetrain.support.random_state import random_state_kept
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.reports.baselines import conclude
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.validation.run import check_run
 from edgetrain.tasks.base import Task
 
 #: Larger training data get baselines only on request, because they are pooled in memory: examples, and their inputs together.

@@ -3,9 +3,9 @@
 from math import ceil
 from typing import Final
 
-from edgetrain.checks.client_settings import merged_settings
 from edgetrain.contracts import RunInput, RunRecord, Schedule, TaskSpec
 from edgetrain.sdk.simulation.baselines.training import Recipe
+from edgetrain.server.validation.client_settings import merged_settings
 
 #: Pooled tables train for ROUNDS rounds of one epoch, or of up to MAX_EPOCHS epochs with about ROUND_EXAMPLES examples together.
 ROUNDS: Final = 30

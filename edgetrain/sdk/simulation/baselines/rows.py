@@ -7,6 +7,7 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain.common.array_types import Array
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.learners import Trees
@@ -16,13 +17,11 @@ from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.sampling import select_uniform_sample
-from edgetrain.rounds.best_round import TEST_HALF
-from edgetrain.rounds.evaluate_model import Examples, adapt_norm_statistics, select_rows
-from edgetrain.runtime.alone import train_alone
-from edgetrain.runtime.learners import StandaloneProgram
-from edgetrain.runtime.metrics.tallies import Tally, counted_metrics, metrics_on, tally_of
-from edgetrain.runtime.own_data import after_round, as_array
-from edgetrain.runtime.programs import Program
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_on, tally_of
+from edgetrain.models.runtime.own_data import after_round, as_array
+from edgetrain.models.runtime.programs import Program
 from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.differences import (
     MIN_EXAMPLES,
@@ -33,7 +32,8 @@ from edgetrain.sdk.simulation.baselines.differences import (
 )
 from edgetrain.sdk.simulation.baselines.recipes import choose_alone, list_pooled
 from edgetrain.sdk.simulation.baselines.training import Recipe, SideRuns
-from edgetrain.support.array_types import Array
+from edgetrain.server.rounds.best_round import TEST_HALF
+from edgetrain.server.rounds.evaluate_model import Examples, adapt_norm_statistics, select_rows
 
 #: The most clients that train alone, with a table and with anything else; and the most whose test sets are added up.
 MAX_ALONE_TABLES: Final = 50

@@ -21,20 +21,20 @@ from edgetrain.contracts import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import Tensors, drop_auxiliary_tensors, make_first_global_model
-from edgetrain.rounds.evaluate_model import Examples, read_test_examples
-from edgetrain.rounds.run_loop import train_round
-from edgetrain.rounds.shared import RoundStores, read_run_index
-from edgetrain.rounds.start_run import locate_first_weights
-from edgetrain.rounds.train_client import ProgramCache, read_client_examples, train_client
-from edgetrain.runtime.alone import train_alone
-from edgetrain.runtime.own_data import OwnData, as_array
-from edgetrain.runtime.programs import Program
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.own_data import OwnData, as_array
+from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.task_data import store_part
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, SharedStores, folder_stores, join_batches
 from edgetrain.sdk.simulation.tidying import TidyFolder
-from edgetrain.stores.base import write_record
-from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples
+from edgetrain.server.rounds.run_loop import train_round
+from edgetrain.server.rounds.shared import RoundStores, read_run_index
+from edgetrain.server.rounds.start_run import locate_first_weights
+from edgetrain.server.rounds.train_client import ProgramCache, read_client_examples, train_client
+from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.storage.base import write_record
 
 
 @dataclass(frozen=True)

@@ -7,8 +7,7 @@ from typing import Any, Final
 import tensorflow as tf
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.runtime import signatures
-from edgetrain.tasks.backbone_table import DINOV2, find_backbones
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler.differentiating import (
     colours,
     counting,
@@ -33,6 +32,7 @@ from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.losses import keras_loss_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
 from edgetrain.tasks.keras_internals import get_keras_mask
+from edgetrain.tasks.pretrained.table import DINOV2, find_backbones
 
 REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
     {

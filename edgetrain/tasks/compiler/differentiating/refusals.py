@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from edgetrain.errors import LayerNotSupported
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler.differentiating.copying import Operation
 from edgetrain.tasks.compiler.lowering import title_of
 

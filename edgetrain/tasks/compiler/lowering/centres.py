@@ -19,7 +19,7 @@ from typing import Final
 import numpy as np
 import tensorflow as tf
 
-from edgetrain.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
+from edgetrain.models.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, concat
 
 BOX_WEIGHT: Final = 1.0
@@ -55,7 +55,7 @@ class Axis:
 
 
 def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
-    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.detection.centres`) on a map of height x width cells.
+    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height x width cells.
 
     If two objects have their centres in one cell, the box of the first counts.
     """

@@ -16,7 +16,7 @@ from typing import Final
 import numpy as np
 import tensorflow as tf
 
-from edgetrain.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
+from edgetrain.models.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
 from edgetrain.tasks.compiler.lowering.centres import MIN_EXTENT, Targets, axis_of, is_positive
 from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
 
@@ -31,7 +31,7 @@ PAIRS_AT_ONCE: Final = 256
 
 
 class Regions:
-    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.detection.centres`) on a map of height x width cells.
+    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.models.detection.centres`) on a map of height x width cells.
 
     `targets` have this `box_weight`. `bumps` and `owned` are [batch, cells, most], `is_of_class` is [batch, classes, most], and `share`
     [1, batch * most] is the box weight divided by the sum of an object's bump.

@@ -17,7 +17,7 @@ from typing import Final
 
 import tensorflow as tf
 
-from edgetrain.detection.centres import BOX_NUMBERS
+from edgetrain.models.detection.centres import BOX_NUMBERS
 from edgetrain.tasks.compiler.lowering.centres import sign_of
 from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
 from edgetrain.tasks.compiler.lowering.regions import Regions

@@ -1,4 +1,4 @@
-"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering: a third of the multiplications (`edgetrain.runtime.native.matrices`).
+"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering: a third of the multiplications (`models/runtime/native/matrices.py`).
 
 An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point, and transformed back. The
 matrices include cutting, padding and joining, so that only products remain.
@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 import tensorflow as tf
 
-from edgetrain.runtime.native.matrices import METHODS, POINTS, minimal_filtering
+from edgetrain.models.runtime.native.matrices import METHODS, POINTS, minimal_filtering
 from edgetrain.tasks.compiler.lowering.convolution import ConvBlock, Kernel
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, matmul
 

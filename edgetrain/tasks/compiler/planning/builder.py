@@ -9,7 +9,7 @@ from keras import KerasTensor, Variable, regularizers
 
 from edgetrain.contracts import PlannedOperator, PlanStep
 from edgetrain.contracts.plans import MAX_VALUES
-from edgetrain.runtime.native.shapes import KINDS, RANK_OF_IMAGE, Dimensions, Image, image_of
+from edgetrain.models.runtime.native.shapes import KINDS, RANK_OF_IMAGE, Dimensions, Image, image_of
 
 #: A `KerasTensor`. Its first axis is None, for the batch, unless it is the same for all examples.
 Tensor = Any

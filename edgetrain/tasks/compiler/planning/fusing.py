@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from edgetrain.contracts import PlanStep
-from edgetrain.runtime.native.shapes import KINDS, Image
+from edgetrain.models.runtime.native.shapes import KINDS, Image
 
 
 def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep, ...]:

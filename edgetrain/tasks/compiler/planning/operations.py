@@ -10,7 +10,7 @@ from keras import KerasTensor, Variable
 
 from edgetrain.contracts import PlannedOperator
 from edgetrain.contracts.plans import MAX_SOURCES
-from edgetrain.runtime.native.shapes import RANK_OF_IMAGE, image_of
+from edgetrain.models.runtime.native.shapes import RANK_OF_IMAGE, image_of
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
 from edgetrain.tasks.compiler.planning.masks import nonzero
 

@@ -14,7 +14,7 @@ from keras.layers import RNN, Dropout
 
 from edgetrain.contracts import PlanStep, TaskSpec
 from edgetrain.errors import ProgramInvalid
-from edgetrain.runtime.native.layout import LOSSES, laid_out
+from edgetrain.models.runtime.native.layout import LOSSES, laid_out
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.compiler.lowering import title_of
 from edgetrain.tasks.compiler.modes import fixed_modes

@@ -10,15 +10,15 @@ import boto3
 import numpy as np
 import pytest
 
+from edgetrain.common.p256 import new_key, private_pem, read_private
 from edgetrain.contracts import SeedsQuestion, SumQuestion
+from edgetrain.deployment.handlers.keeper_entry import QUESTION, deployed_keeper, serve_keeper
 from edgetrain.errors import MasksRefused, TransientError
 from edgetrain.federated.masking.keeper import Keeper
 from edgetrain.federated.masking.seeds import encode_context, seal_seed
 from edgetrain.federated.masking.streams import expand_seed
-from edgetrain.lambda_entry.keeper_entry import QUESTION, deployed_keeper, serve_keeper
-from edgetrain.stores.mask_keeper import DeployedKeeper, KeptAnswers, read_private_key
-from edgetrain.stores.rows import TableRows
-from edgetrain.support.p256 import new_key, private_pem, read_private
+from edgetrain.server.state.mask_keeper import DeployedKeeper, KeptAnswers, read_private_key
+from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.aws import fake_aws
 from tests.helpers.fakes.contributions import create_state_table
@@ -113,7 +113,7 @@ def test_it_names_the_client_with_an_invalid_seed(keeper):
 
 def test_the_function_names_and_enforces_the_smallest_cohort_of_its_stack(rows, key, monkeypatch):
     monkeypatch.setattr(
-        "edgetrain.lambda_entry.keeper_entry.client", lambda service, _: boto3.client(service, "eu-central-1")
+        "edgetrain.deployment.handlers.keeper_entry.client", lambda service, _: boto3.client(service, "eu-central-1")
     )
     (made,) = boto3.client("kms", "eu-central-1").list_keys()["Keys"]
     environment = {"KEEPER_TABLE": "keeper", "KEEPER_KEY": made["KeyId"], "KEEPER_MIN_CLIENTS": "3"}

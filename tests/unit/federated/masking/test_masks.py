@@ -9,13 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import ValidationError
 
+from edgetrain.common.p256 import new_key
 from edgetrain.contracts import SeedsQuestion, SumQuestion
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.ring import pack_elements, sign_extend, view_elements
 from edgetrain.federated.masking.seeds import encode_context, encode_public_key, open_seed, seal_seed
 from edgetrain.federated.masking.streams import expand_seed
-from edgetrain.support.p256 import new_key
 
 KEY = new_key()
 SEED = bytes(range(32))

@@ -9,18 +9,18 @@ import pytest
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
+from edgetrain.datasets.audio.augmenting import add_copies
+from edgetrain.datasets.audio.propose import propose_task
+from edgetrain.datasets.audio.source import SoundFolders
+from edgetrain.datasets.audio.survey import choose_edge
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.opening import FolderOptions, open_folder
-from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Sound
-from edgetrain.inputs.audio.augmenting import add_copies
 from edgetrain.inputs.audio.cutting import fit_clip
-from edgetrain.inputs.audio.propose import propose_task
 from edgetrain.inputs.audio.silence import detect_silence
-from edgetrain.inputs.audio.source import SoundFolders
-from edgetrain.inputs.audio.survey import choose_edge
-from edgetrain.inputs.training import TaskRequest
-from edgetrain.sdk.data.options import DataOptions
 from tests.helpers.sounds import WHISTLES, make_noise, make_whistle, save_sound, write_whistles
 
 WORD = fit_clip(make_whistle(), 16_000)

@@ -6,15 +6,15 @@ from datetime import datetime, timedelta
 import numpy as np
 import pytest
 
-from edgetrain.datasets.tabular.files import TableOptions, Tables
+from edgetrain.datasets.logs.survey import measure_period, survey_clock
+from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs import Windows
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs import encode
 from edgetrain.inputs.logs.cutter import Cut
 from edgetrain.inputs.logs.reader import LogReader
-from edgetrain.inputs.logs.survey import measure_period, survey_clock
-from edgetrain.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.reading import Reading, read_table
 
 SETTINGS = Windows(channels=("a",), rate=10, length=16, hop=12)
 ROWS = [*range(64), *range(200, 240)]
@@ -130,7 +130,7 @@ def test_times_at_the_end_of_all_numbers_or_dates_do_not_overflow():
 def test_a_last_line_that_is_cut_off_is_left_out_with_a_note(tmp_path, monkeypatch, end, piece_cells):
     if piece_cells:
         monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-        monkeypatch.setattr("edgetrain.tables.pieces.PIECE_CELLS", piece_cells)
+        monkeypatch.setattr("edgetrain.inputs.tables.pieces.PIECE_CELLS", piece_cells)
     (path := tmp_path / "day.csv").write_text(write_log() + end)
     with path.open("rb") as file:
         batches = [*encode.encode_file(SETTINGS, file, InputOrigin("day.csv"))]

@@ -5,12 +5,12 @@ import pandas as pd
 import pytest
 
 from edgetrain import DataOptions
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.kinds import TaskRequest, load_propose_module
+from edgetrain.datasets.tables.source import count_examples
 from edgetrain.errors import UsageError
 from edgetrain.inputs import Windows
 from edgetrain.inputs.registry import choose_kind
-from edgetrain.inputs.tables.source import count_examples
-from edgetrain.inputs.training import TaskRequest, load_propose_module
-from edgetrain.sdk.data.sources import open_named_data
 
 ROWS = np.arange(400)
 LOG = pd.DataFrame(

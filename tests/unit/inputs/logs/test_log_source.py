@@ -6,13 +6,13 @@ import pytest
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.datasets.known_sides import NOTHING_KNOWN, TEST, TRAINING, KnownSides, make_entries
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, TRAINING, KnownSides, make_entries
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
+from edgetrain.datasets.logs.source import LogSource
 from edgetrain.datasets.one_client import make_reader_task
-from edgetrain.datasets.tabular.files import TableOptions, Tables
-from edgetrain.datasets.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
+from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs import Windows
-from edgetrain.inputs.logs.source import LogSource
 from edgetrain.tasks.example_identity import hash_rows
 
 SETTINGS = Windows(channels=("a",), rate=10, length=16, hop=8)

@@ -34,8 +34,8 @@ def test_onnx_computes_the_features_and_the_gelu_that_whisper_needs(tmp_path):
     from keras import Sequential, layers
 
     from edgetrain.contracts import TensorSpec
-    from edgetrain.prediction.onnx_model import load_onnx_runtime
-    from edgetrain.tasks.onnx_files import export_graph
+    from edgetrain.models.inference.onnx_model import load_onnx_runtime
+    from edgetrain.tasks.export.onnx_files import export_graph
 
     model = Sequential([layers.Input((16, 2)), backbones.motion(16, [0, 0], [1, 1]), layers.Activation("gelu")])
     export_graph(model, TensorSpec(name="x", shape=(16, 2)), file := tmp_path / "model.onnx")

@@ -4,8 +4,8 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import ClosedRound
-from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.base import read_record
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.base import read_record
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 #: The service adds the noise, or the clients do.

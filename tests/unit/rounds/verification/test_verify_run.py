@@ -11,9 +11,9 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import RunNotFound
 from edgetrain.federated import weights
-from edgetrain.rounds.verification import temporary_output
-from edgetrain.rounds.verification.findings import RunVerdict
-from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.server.rounds.verification import temporary_output
+from edgetrain.server.rounds.verification.findings import RunVerdict
+from edgetrain.server.rounds.verification.verify_run import verify_run
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 ROUNDS = 3

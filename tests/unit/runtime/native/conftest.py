@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.runtime.native.library import load_library
+from edgetrain.models.runtime.native.library import load_library
 
 
 @pytest.fixture(scope="session")

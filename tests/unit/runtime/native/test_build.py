@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from edgetrain.runtime.native import build
-from edgetrain.runtime.native.library import file_name
+from edgetrain.models.runtime.native import build
+from edgetrain.models.runtime.native.library import file_name
 
 
 def test_a_cached_engine_is_compiled_once_and_replaces_the_installed_one(tmp_path, monkeypatch):

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from keras import Input, Model, layers
 
-from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.engine import NativeEngine
 from edgetrain.tasks.builtin.dinov2_photographs import Dinov2Detection, add_head
 from edgetrain.tasks.compiler.variables import program_weights
 from tests.helpers.engines import cases, reference

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from edgetrain.runtime.native.draws import FEWEST, fill_uniform
-from edgetrain.runtime.native.library import load_library
+from edgetrain.models.runtime.native.draws import FEWEST, fill_uniform
+from edgetrain.models.runtime.native.library import load_library
 
 if load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.engine import NativeEngine
 
 
 def test_an_earlier_plan_gives_the_same_logits(library):

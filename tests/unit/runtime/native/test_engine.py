@@ -10,9 +10,9 @@ from numpy._core import _multiarray_umath
 from edgetrain.contracts import PlanStep, TaskSpec, TensorSpec
 from edgetrain.contracts.plans import PlannedCell
 from edgetrain.errors import ProgramInvalid, UsageError
-from edgetrain.runtime import engines
-from edgetrain.runtime.native import build, layout, library, matrices, structures
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime import engines
+from edgetrain.models.runtime.native import build, layout, library, matrices, structures
+from edgetrain.models.runtime.training_program import TrainingProgram
 
 if library.load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from edgetrain.runtime.native.layout import LOSSES
-from edgetrain.runtime.native.library import library_file
-from edgetrain.runtime.native.shapes import KINDS
+from edgetrain.models.runtime.native.layout import LOSSES
+from edgetrain.models.runtime.native.library import library_file
+from edgetrain.models.runtime.native.shapes import KINDS
 from tests.helpers.engines.child import counts_of, in_child
 
 

@@ -8,7 +8,7 @@ from pydantic import ValidationError
 
 from edgetrain.contracts import PlanStep, TaskSpec
 from edgetrain.contracts.plans import LATER_PLAN, PlannedCell
-from edgetrain.runtime.engines import engine_of
+from edgetrain.models.runtime.engines import engine_of
 
 EARLIER = json.loads(Path(__file__).with_name("earlier_plan.json").read_text())["spec"] | {
     "preprocessing": {"scale": 2}

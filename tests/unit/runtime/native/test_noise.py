@@ -12,8 +12,8 @@ import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms
 
 from edgetrain.federated.privacy.noise import BLOCK, discrete_gaussian
-from edgetrain.runtime.native import library, noise
-from edgetrain.runtime.native.noise import COLUMNS, HEIGHT, SecretNoise, Tables, tables_of
+from edgetrain.models.runtime.native import library, noise
+from edgetrain.models.runtime.native.noise import COLUMNS, HEIGHT, SecretNoise, Tables, tables_of
 
 if library.load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from edgetrain.errors import DataInvalid
-from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.engine import NativeEngine
 from tests.helpers.engines import reference
 from tests.helpers.engines.rules import RULES, InNumPy, check_steps
 from tests.helpers.engines.table import PLANNED

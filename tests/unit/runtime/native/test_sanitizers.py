@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.runtime.native import build, matrices
+from edgetrain.models.runtime.native import build, matrices
 from tests.helpers.engines import reference
 from tests.helpers.engines.child import counts_of, in_child
 from tests.helpers.engines.table import PLANNED

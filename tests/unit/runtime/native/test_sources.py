@@ -8,7 +8,7 @@ from graphlib import TopologicalSorter
 
 import pytest
 
-from edgetrain.runtime.native import build, matrices
+from edgetrain.models.runtime.native import build, matrices
 
 FILES = sorted(build.SOURCE.glob("*.[ch]"))
 

@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.sums.aggregation import add_scaled
-from edgetrain.runtime.native import library
-from edgetrain.runtime.native.sums import fastest_sums
+from edgetrain.models.runtime.native import library
+from edgetrain.models.runtime.native.sums import fastest_sums
 
 if library.load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)

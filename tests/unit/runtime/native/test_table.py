@@ -10,9 +10,9 @@ import pytest
 from edgetrain.contracts import PlannedOperator, PlanStep
 from edgetrain.contracts.plans import CellKind, PlannedActivation, PlannedCell
 from edgetrain.errors import DataInvalid
-from edgetrain.runtime.native.engine import NativeEngine
-from edgetrain.runtime.native.layout import LOSSES
-from edgetrain.runtime.native.library import Library, library_file
+from edgetrain.models.runtime.native.engine import NativeEngine
+from edgetrain.models.runtime.native.layout import LOSSES
+from edgetrain.models.runtime.native.library import Library, library_file
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS
 from edgetrain.tasks.keras_internals import layers_within

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from edgetrain.errors import DataInvalid
-from edgetrain.runtime.native.engine import COPIED_IN_THREADS, NativeEngine
-from edgetrain.runtime.native.layout import laid_out
+from edgetrain.models.runtime.native.engine import COPIED_IN_THREADS, NativeEngine
+from edgetrain.models.runtime.native.layout import laid_out
 from edgetrain.tasks.compiler.variables import program_weights
 from tests.helpers.engines import cases, crews, reference
 from tests.helpers.engines.rules import KnownNoise

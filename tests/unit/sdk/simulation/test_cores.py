@@ -8,11 +8,11 @@ import pytest
 from keras import Input, Sequential, layers
 
 import edgetrain
+from edgetrain.common.cores import usable_cores
 from edgetrain.errors import UsageError
-from edgetrain.rounds import train_client
-from edgetrain.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.processes import Processes, shares
-from edgetrain.support.cores import usable_cores
+from edgetrain.server.rounds import train_client
 from tests.helpers.fakes.cores import has_cores, shares_short_calls
 
 pytestmark = pytest.mark.tensorflow

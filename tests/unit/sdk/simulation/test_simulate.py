@@ -12,10 +12,10 @@ from edgetrain import keys
 from edgetrain.contracts import ClientBatch
 from edgetrain.errors import QuorumNotReached, UsageError
 from edgetrain.federated.weights import decode
-from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.simulation import clients
 from edgetrain.sdk.simulation.tidying import TidyFolder
-from edgetrain.stores.folder import FolderStore
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.partition import Split
 
 pytestmark = pytest.mark.tensorflow

@@ -7,7 +7,7 @@ from keras import Input, Sequential, layers, ops
 
 from edgetrain import keys
 from edgetrain.errors import ProgramInvalid, TaskInvalid
-from edgetrain.runtime.litert_engine import _Gradients
+from edgetrain.models.runtime.litert_engine import _Gradients
 from edgetrain.tasks.compiler import checking
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.preparing import prepared

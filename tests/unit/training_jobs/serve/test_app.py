@@ -12,7 +12,7 @@ from PIL import Image
 from werkzeug.test import Client
 
 from edgetrain import limits
-from edgetrain.detection.detections import Detection
+from edgetrain.models.detection.detections import Detection
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import PredictorPool
 from training_jobs.serve.reading import ATTRIBUTES_HEADER

@@ -8,7 +8,7 @@ from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain import keys
 from edgetrain.errors import ProgramInvalid
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.checking import compare, rounding_of
 from edgetrain.tasks.compiler.differentiating import normalizing

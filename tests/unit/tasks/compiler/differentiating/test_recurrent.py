@@ -10,7 +10,7 @@ from keras import Input, Sequential, layers, ops
 
 from edgetrain.errors import LayerNotSupported
 from edgetrain.keys import PROGRAM_FILE, TEMPLATE_FILE
-from edgetrain.runtime.signatures import GRADIENTS
+from edgetrain.models.runtime.signatures import GRADIENTS
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.differentiating.nesting import PASSES, passes_for

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler import variables
 from edgetrain.tasks.registry import get_task
 from tests.helpers.models.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import tensorflow as tf
 
-from edgetrain.runtime import signatures
+from edgetrain.models.runtime import signatures
 from edgetrain.tasks.compiler.lowering import Chain
 from tests.helpers.models.networks import NETWORKS, exported, exported_of, partitions
 

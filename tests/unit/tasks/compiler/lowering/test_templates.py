@@ -8,11 +8,11 @@ import skimage.data
 import tensorflow as tf
 
 from edgetrain import keys
-from edgetrain.detection.centres import NO_CENTRE, detector_of, read_answer
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import fill_template
-from edgetrain.runtime import signatures
-from edgetrain.runtime.detector import Detector
+from edgetrain.models.detection.centres import NO_CENTRE, detector_of, read_answer
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.detector import Detector
 from edgetrain.tasks.compiler import exporting, templates, variables
 from edgetrain.tasks.compiler.freezing import freeze
 from edgetrain.tasks.compiler.specs import task_spec

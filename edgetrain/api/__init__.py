@@ -1,1 +1,0 @@
-"""The API's routes take and return plain values. They use neither boto3 nor the environment: `edgetrain.lambda_entry` does."""

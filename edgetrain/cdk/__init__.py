@@ -1,6 +1,0 @@
-"""Constructs for your own application of the AWS CDK (docs/deploying.md#the-cdk-construct). Only the names in `__all__` are public."""
-
-from edgetrain.cdk.federated_training import FederatedTraining
-from edgetrain.cdk.sites.construct import Site
-
-__all__ = ["FederatedTraining", "Site"]

@@ -1,0 +1,1 @@
+"""What runs where the data are: devices and sites."""

@@ -1,0 +1,34 @@
+"""The Python files of an operator that a device's owner allows to run."""
+
+import re
+from typing import NamedTuple
+
+from edgetrain.common.text.paths import from_home
+from edgetrain.errors import UsageError
+from edgetrain.models.runtime.trainers.code import Code
+from edgetrain.models.runtime.trainers.definitions import may_read
+
+
+class AllowedCode(NamedTuple):
+    """A hash, which covers a file, what it imports from its folder, and its `files`. It `may_read` if it may be a trainer with `read`."""
+
+    sha256: str
+    may_read: bool
+
+
+def identify_code(given: str) -> AllowedCode:
+    """Describe a file without executing it, or the hash that is given in its place.
+
+    Raises:
+        UsageError: it is neither.
+        TaskInvalid: the file's `files` are invalid.
+    """
+    if re.fullmatch("[0-9a-f]{64}", given.strip().lower()):
+        return AllowedCode(given.strip().lower(), may_read=True)
+    try:
+        code = Code.of_file(from_home(given))
+    except OSError as error:
+        raise UsageError(
+            f"--allow-code is {given!r}: expected a file ({error.strerror}), or its SHA-256 of 64 hex digits"
+        ) from error
+    return AllowedCode(code.sha256, may_read(code.main, code.files))

@@ -1,0 +1,87 @@
+"""Remember how far a folder's files have been answered, so that a new start continues there."""
+
+import hashlib
+import json
+import os
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from edgetrain.clients.device.disk import Disk, replace_file
+
+#: The file is rewritten when more than half of its lines, and more than this many, are out of date.
+SPARE_LINES: Final = 1_000
+
+
+class Progress(NamedTuple):
+    """A file's time of change and size when it was answered completely; both 0 if only a part was.
+
+    A text that grows also has the number of answered bytes, and a `digest` by which they are recognised.
+    """
+
+    changed_ns: int
+    size: int
+    offset: int = 0
+    digest: str = ""
+
+
+class Answered:
+    """The progress of each file of one folder, stored as lines of JSON in `own`. The last line for a name counts.
+
+    Lines are appended without waiting for the disk, so after a power failure the last files may be answered again.
+    """
+
+    def __init__(self, own: Path, watched: Path, disk: Disk, say: Callable[[str], None]) -> None:
+        """Nothing is read before `load`."""
+        self._file = own / f"answered-{hashlib.sha256(os.fsencode(watched.resolve())).hexdigest()[:16]}.jsonl"
+        self._watched, self._disk, self._say = watched, disk, say
+        self._files: dict[str, Progress] = {}
+        self._lines, self._has_failed = 0, False
+
+    def load(self, names: Collection[str]) -> dict[str, Progress]:
+        """Return the stored progress of the files with these names."""
+        stored = self._file.read_bytes() if self._file.exists() else b""
+        self._files = {name: one for name, one in filter(None, map(_parse_line, stored.splitlines())) if name in names}
+        self._write(None)
+        if self._files:
+            self._say(f"resuming in {self._watched} (files read before: {len(self._files):,})")
+        return {**self._files}
+
+    def keep_only(self, names: Collection[str]) -> None:
+        """Forget files that are gone."""
+        self._files = {name: one for name, one in self._files.items() if name in names}
+
+    def record(self, name: str, progress: Progress) -> None:
+        """Store a file's progress. If the disk is full, that is reported once, and made up for later."""
+        self._files[name] = progress
+        is_tidy = not self._has_failed and self._lines < 2 * len(self._files) + SPARE_LINES
+        self._write(name if is_tidy else None)
+
+    def _write(self, name: str | None) -> None:
+        """Append one file's line, or write all anew."""
+        try:
+            if name is None:
+                replace_file(self._disk, self._file, b"".join(map(self._line, self._files)))
+            else:
+                with self._file.open("ab") as file:
+                    self._disk.write(file, self._line(name))
+        except OSError as error:
+            if not self._has_failed:
+                self._say(
+                    f"cannot store which files are answered, so a new start repeats some: {error.strerror or error}"
+                )
+            self._has_failed = True
+        else:
+            self._lines, self._has_failed = len(self._files) if name is None else self._lines + 1, False
+
+    def _line(self, name: str) -> bytes:
+        return json.dumps([name, *self._files[name]]).encode() + b"\n"
+
+
+def _parse_line(line: bytes) -> tuple[str, Progress] | None:
+    """Return a line's content; None if it is damaged, as the last one may be after a power failure."""
+    try:
+        name, changed_ns, size, offset, digest = json.loads(line)
+        return str(name), Progress(int(changed_ns), int(size), int(offset), str(digest))
+    except (ValueError, TypeError):
+        return None

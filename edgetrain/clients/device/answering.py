@@ -1,0 +1,218 @@
+"""Answer what a source yields. A version that refuses what its predecessor answers has failed, and the predecessor takes over."""
+
+import math
+import re
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator
+from datetime import UTC, datetime
+from itertools import groupby
+from typing import Any, Final, TypeVar
+
+from edgetrain.clients.device.device import Device, Seen
+from edgetrain.clients.device.inputs import Chunk, Input, InputImage, Instances, Notice, Part, Place
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.recordings import find_follower
+from edgetrain.clients.device.refusals import Refusal, classify_unanswered, classify_unread
+from edgetrain.common.text.printable import shortened
+from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
+from edgetrain.federated.fleet.health import describe_cause
+from edgetrain.inputs.tables.table import Table
+
+Result = TypeVar("Result")
+#: The most instances that are answered at once.
+BATCH: Final = 256
+#: Notes that are remembered, so that each is printed once.
+NOTES: Final = 100
+#: The time between two notes on the outliers of one column.
+OUTLIER_SECONDS: Final = 3_600
+#: How a predictor's message names an instance that is not a table's row.
+UNNAMED: Final = re.compile(r"^the input(, \w+ 0)?")
+
+
+class Answerer:
+    """Answers a device's input. `tell` receives each instance's answer, `say` messages for people."""
+
+    def __init__(
+        self,
+        device: Device,
+        tell: Callable[[dict[str, Any]], None],
+        say: Callable[[str], None],
+        is_stopped: Callable[[], bool],
+    ) -> None:
+        self._device, self._tell, self._say, self._is_stopped = device, tell, say, is_stopped
+        self._notes: set[str] = set()
+        self._noted_at: dict[str, float] = {}
+        self._is_cut_short = False
+        #: The number of lines, and of times that some input got no answer.
+        self.answered = self.unanswered = 0
+
+    def answer(self, given: Input) -> bool:
+        """Answer each instance once, or say why not. Return False if that was cut short, by a stop or because no version runs."""
+        models, done, self._is_cut_short = self._device.models, set[Place](), False
+        while (running := models.running) is not None:
+            parts = given.read_parts(running.predictor) if isinstance(given, Chunk) else [given]
+            remarks = self._answer_parts(running, parts, done)
+            refusals = [one for one in remarks if isinstance(one, Refusal) and one.cause != "gaps"]
+            if refusals and models.running is running:
+                self._compare_with_predecessor(running, given, done, refusals)
+            # If the version has changed meanwhile, the one that runs now gets the rest.
+            if models.running is running or not refusals or self._is_cut_short:
+                self._report(running, remarks)
+                return not self._is_cut_short
+        self.unanswered += 1
+        self._say("no version runs any more: some input was not answered")
+        return False
+
+    def _answer_parts(self, running: Running, parts: Iterable[Part], done: set[Place]) -> list[Notice | Refusal]:
+        """Tell the answers of the instances whose places are not `done`, add these places, and return what is left to say."""
+        device, remarks = self._device, list[Notice | Refusal]()
+
+        def ask(part: InputImage | Instances) -> Seen:
+            if isinstance(part, InputImage):
+                seen = device.look(part.image)
+            elif part.spans:
+                seen = device.answer_windows(running, part)
+            else:
+                seen = device.predict(part.inputs)
+            if seen is None:
+                raise ModelDiverged("no version runs any more")
+            return seen
+
+        for outcome in self._try_parts(running, _skip_answered(parts, done), ask):
+            if isinstance(outcome, tuple):
+                part, seen = outcome
+                self._tell_all(running, part, seen)
+                done.update(part.places if isinstance(part, Instances) else ())
+            else:  # a fault of all rows is kept in memory once
+                remarks.append(remarks[-1] if remarks and str(remarks[-1]) == str(outcome) else outcome)
+        return remarks
+
+    def _compare_with_predecessor(
+        self, running: Running, given: Input, done: set[Place], refusals: list[Refusal]
+    ) -> None:
+        """Return to the previous version if it answers any of what is not `done`."""
+        # The model's own errors have their rule, and no version can read a damaged image.
+        refusals = [one for one in refusals if one.cause not in {"model_failed", "camera"}]
+        refusal = min(refusals, key=lambda one: (one.cause == "unreadable", not one.columns), default=None)
+        if refusal is None or (refusal.cause == "unreadable" and not isinstance(given, Chunk)):
+            return
+
+        def answers_some(previous: Running) -> bool:
+            parts = given.read_parts(previous.predictor) if isinstance(given, Chunk) else [given]
+            outcomes = self._try_parts(
+                previous,
+                _skip_answered(parts, done),
+                lambda part: previous.answer([part.image] if isinstance(part, InputImage) else part.inputs),
+            )
+            if find_follower(previous.predictor) or find_follower(running.predictor):
+                # A row that is taken may complete no window, and the two versions' windows may differ.
+                return sum(isinstance(one, Refusal) and one.cause != "gaps" for one in outcomes) < len(refusals)
+            return any(isinstance(outcome, tuple) for outcome in outcomes)
+
+        cause = describe_cause(refusal.cause, refusal.columns)
+        if (message := self._device.models.fall_back_if(answers_some, running, cause)) is not None:
+            self._say(f"{message}. It had said: {refusal}")
+        elif isinstance(given, Chunk):
+            given.read_parts(running.predictor)  # the source has to continue as this version reads it
+
+    def _try_parts(
+        self, running: Running, parts: Iterable[Part], ask: Callable[[InputImage | Instances], Result]
+    ) -> Iterator[tuple[InputImage | Instances, Result] | Notice | Refusal]:
+        """Yield parts with their answers. If instances fail together, each half is tried, until the failing ones are found."""
+        for part in parts:
+            if self._is_stopped():
+                self._is_cut_short = True
+                return
+            if isinstance(part, Notice | InputInvalid):
+                yield part if isinstance(part, Notice) else classify_unread(part)
+                continue
+            try:
+                yield part, ask(part)
+            except (PictureInvalid, InputInvalid, ModelDiverged) as error:
+                if isinstance(part, Instances) and (half := len(part.numbers) // 2):
+                    yield from self._try_parts(running, [part.part(0, half), part.part(half, len(part.numbers))], ask)
+                else:
+                    yield _make_refusal(running, part, error)
+
+    def _tell_all(self, running: Running, part: InputImage | Instances, seen: Seen) -> None:
+        now = self._device.clock()
+        for one in seen.answers.outliers:
+            if abs(now - self._noted_at.get(one.name, -math.inf)) >= OUTLIER_SECONDS:
+                self._noted_at[one.name] = now
+                self._say(one._replace(first=_locate_outlier(part, one.first)).note)
+        for note in seen.answers.reading_notes:
+            if note not in self._notes and len(self._notes) < NOTES:
+                self._notes.add(note)
+                self._say(shortened(note))
+        origins: list[dict[str, Any]]
+        if isinstance(part, InputImage):
+            frame = {} if part.frame is None else {"frame": part.frame}
+            origins, arrived = [{"picture": part.name, **frame}], part.time
+        elif part.spans:
+            origins, arrived = [{"file": part.file, "start": start, "end": end} for start, end in part.spans], None
+        else:
+            origins, arrived = [{"file": part.file, part.unit: number} for number in part.numbers], None
+        found = seen.answers.detections
+        moment = datetime.fromtimestamp(arrived or time.time(), UTC).isoformat(timespec="milliseconds")
+        for at, (origin, document) in enumerate(zip(origins, seen.answers.to_documents(), strict=True)):
+            rows = {} if found is None else {"detections": [detection.row() for detection in found[at]]}
+            self._tell({**origin, "time": moment, "version": seen.version, **rows, **document})
+            self.answered += 1
+        follower = find_follower(running.predictor)
+        self._device.health.count(seen.version, len(origins) * (follower.rows_per_hop if follower else 1))
+
+    def _report(self, running: Running, remarks: list[Notice | Refusal]) -> None:
+        """Count and name input that got no answer. A fault of all rows, such as a missing column, is named once."""
+        for remark in remarks:
+            if isinstance(remark, Refusal):
+                if remark.cause != "gaps":  # they show in the health, but hold no input
+                    self.unanswered += 1
+                self._device.health.count(running.version, refusal=remark)
+        for text, _ in groupby(one.text if isinstance(one, Notice) else str(one) for one in remarks):
+            self._say(text)
+
+
+def _locate_outlier(part: InputImage | Instances, named: str) -> str:
+    """Return the place in its file of an instance that a predictor has `named` by its position in a part."""
+    if isinstance(part, InputImage):
+        return _name_place(part)
+    found = re.fullmatch(r"the input, \w+ (\d+)", named)
+    return named if found is None else _name_place(part.part(int(found[1]), int(found[1]) + 1))
+
+
+def _name_place(part: InputImage | Instances) -> str:
+    """Return the file of a single instance, with its frame, window, line or row."""
+    if isinstance(part, InputImage):
+        return part.name if part.frame is None else f"{part.name}, frame {part.frame}"
+    places = [f"window at {start}" for start, _ in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
+    return ", ".join([part.file, *places])
+
+
+def _skip_answered(parts: Iterable[Part], done: Collection[Place]) -> Iterator[Part]:
+    """Yield the parts without the instances whose places are `done`, and with at most `BATCH` in each."""
+    skipped = frozenset(done)
+    for part in parts:
+        if isinstance(part, Refusal) and part.number in skipped:
+            continue
+        if not isinstance(part, Instances) or not part.numbers:
+            yield part
+            continue
+        end = 0
+        for is_done, numbers in groupby(part.places, skipped.__contains__):
+            begin, end = end, end + len([*numbers])
+            if not is_done:
+                yield from (part.part(at, min(at + BATCH, end)) for at in range(begin, end, BATCH))
+
+
+def _make_refusal(
+    running: Running, part: InputImage | Instances, error: InputInvalid | PictureInvalid | ModelDiverged
+) -> Refusal:
+    """Return the refusal of one instance, with a message that says where it is."""
+    interface, where = running.predictor.interface, _name_place(part)
+    if isinstance(part, InputImage):
+        return classify_unanswered(f"{where}: {error}", error, interface)
+    message = UNNAMED.sub(lambda _: where, str(error))
+    header = part.inputs.names if isinstance(part.inputs, Table) else None
+    return classify_unanswered(
+        message if message.startswith(part.file) else f"{where}: {message}", error, interface, header
+    )

@@ -1,0 +1,376 @@
+"""Call the API's routes below `/device`."""
+
+import base64
+import json
+import time
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from email.utils import parsedate_to_datetime
+from functools import partial
+from importlib.util import find_spec
+from itertools import chain, repeat
+from typing import Any, Final, TypeVar
+from urllib.parse import quote, urlencode
+
+from pydantic import AliasPath, ConfigDict, Field, ValidationError
+
+from edgetrain import limits
+from edgetrain.clients.device.http import Answer, Http
+from edgetrain.clients.device.identity import Identity
+from edgetrain.clients.device.queue import Sighting
+from edgetrain.clients.device.transfers import Transfers
+from edgetrain.common.p256 import PrivateKey, public_pem
+from edgetrain.contracts import (
+    Availability,
+    Contract,
+    DeviceModel,
+    DeviceReport,
+    Enrolment,
+    EnrolmentRequest,
+    EvaluationAnswer,
+    Heartbeat,
+    Identifier,
+    SiteAnswer,
+    SiteDeclaration,
+    SiteTicket,
+    Tally,
+    Ticket,
+    UpdateOffer,
+    UpdateReply,
+)
+from edgetrain.contracts.tickets import TicketId
+from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
+from edgetrain.federated.fleet.purposes import Purpose
+from edgetrain.federated.fleet.software import (
+    AVERAGES_BOXES,
+    INPUT_KINDS,
+    READS_TEXT,
+    RUNS_ANY_MODEL,
+    RUNS_LEARNERS,
+    RUNS_ONNX,
+    USER_AGENT,
+)
+from edgetrain.federated.fleet.tokens import new_token
+from edgetrain.federated.headers import ByteSource, MemorySource
+from edgetrain.federated.protocol.features import CODE, FEATURES, METRICS
+from edgetrain.inputs.registry import KINDS
+
+Reply = TypeVar("Reply", bound=Contract)
+JSON: Final = {"Content-Type": "application/json"}
+REFUSED: Final = frozenset({401, 403})
+#: A token is replaced this long before it expires.
+SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
+#: If a device's clock differs by more than this, the API's clock is used: many devices have no battery for theirs.
+TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
+#: The fields of a report that earlier deployments refuse, the newest first.
+LATER_REPORT_FIELDS: Final = ({"counts", "answered"}, {"problems", "refused"})
+CONFLICT: Final = 409
+#: The API's error code if the same token has changed something before.
+TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
+
+
+@dataclass(frozen=True)
+class Told:
+    """The version that the API assigns to a device; `model` is None if it is unchanged, or there is none yet (then `etag` is empty)."""
+
+    model: DeviceModel | None
+    etag: str
+    #: The seconds that the API requests before the next poll; 0 if the device's own interval is long enough.
+    seconds: float = 0
+    #: Why the device gets no version, in the API's words.
+    refusal: str = ""
+    #: The seconds between two reports without news, if the API names them.
+    report_seconds: float | None = None
+    #: Whether a roll-out in stages is waiting for evidence.
+    is_staged: bool = False
+
+
+@dataclass(frozen=True)
+class NextTask:
+    """A ticket, or the seconds until the next request and the condition that the device `waits_for` (power, network, idle)."""
+
+    ticket: Ticket | None
+    seconds: float = 0
+    waits_for: str = ""
+
+
+class _NamedWork(Contract):
+    """The part of a site's ticket that no version changes."""
+
+    model_config = ConfigDict(extra="ignore")
+
+    run_id: Identifier = Field(validation_alias=AliasPath("terms", "run_id"))
+    ticket: TicketId
+
+
+class DeviceApi:
+    """The API as seen by one device."""
+
+    def __init__(
+        self,
+        identity: Identity,
+        key: PrivateKey,
+        http: Http,
+        *,
+        clock: Callable[[], float] = time.time,
+        transfers: Transfers | None = None,
+        say: Callable[[str], None] = lambda _message: None,
+    ) -> None:
+        self._say, self._has_lost_counts = say, False
+        self.transfers = transfers or Transfers(http)
+        self._identity, self._key, self._http, self._clock = identity, key, http, clock
+        self._ahead = 0.0  # how far the API's clock is ahead of ours
+        self._kept: tuple[str, float] = ("", 0.0)  # the token for reading requests, and the time until which it is used
+
+    def model(self, task: str, etag: str, every: float | None = None, *, may_sleep: bool = False) -> Told:
+        """Return the version to run for a task; `etag` is from the previous answer.
+
+        `every` is the polling interval of a caller that waits for the answer's `seconds`. With `may_sleep`, it is only a default.
+
+        Raises:
+            ApiUnavailable: there is no answer now.
+            DeviceRefused: the device is not accepted.
+            ApiRefused: a device cannot interpret the answer.
+        """
+        known = {"If-None-Match": etag} if etag else {}
+        paced = _describe_interval(every) | ({"X-May-Sleep": "yes"} if may_sleep else {})
+        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known | paced | _describe_runtimes())
+        told = partial(
+            Told,
+            seconds=_read_seconds(reply, "retry-after", 0),
+            report_seconds=_read_seconds(reply, "x-report-seconds", 0) or None,
+            is_staged=reply.headers.get("x-staged") == "yes",
+        )
+        if reply.status == 304:
+            return told(None, etag)
+        if reply.status == 404:
+            return told(None, "", refusal=_problem(reply.body)[1])
+        return told(self._read(DeviceModel, _require_success(reply)), reply.headers.get("etag", ""))
+
+    def report(self, report: DeviceReport) -> None:
+        """Report the device's state; to an earlier deployment, without the fields that it refuses. Raises as `model` does."""
+        post = partial(self._call, "POST", "/device/reports", headers=JSON | _describe_runtimes())
+        reply = post(report.model_dump_json().encode())
+        omitted = set[str]()
+        for fields in LATER_REPORT_FIELDS:
+            if _problem(reply.body)[0] == "body_invalid" and (sent := fields & report.model_dump().keys()):
+                omitted |= sent
+                reply = post(report.model_dump_json(exclude=omitted).encode())
+        if "counts" in omitted and not self._has_lost_counts:
+            self._has_lost_counts = True
+            self._say("the deployment does not accept this device's counts: its operator has to upgrade it")
+        _require_success(reply)
+
+    def feedback(self, sighting: Sighting, image: bytes) -> None:
+        """Send an image with its detections. Raises as `model` does."""
+        body = {
+            "file": base64.b64encode(image).decode(),
+            "task": sighting.task,
+            "version": str(sighting.version),
+            "objects": sighting.objects,
+        }
+        _require_success(self._call("POST", "/device/feedback", json.dumps(body).encode(), JSON))
+
+    # --- training
+
+    def next_task(
+        self,
+        task: str,
+        availability: Availability,
+        codes: Collection[str] = (),
+        *,
+        shares_metrics: bool = False,
+        every: float | None = None,
+        data_changed_at: float | None = None,
+    ) -> NextTask:
+        """Ask for work. `codes` are the SHA-256 of the Python files that may run here. Raises as `model` does."""
+        values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
+        features = {*FEATURES, *(CODE + code for code in codes), *([METRICS] if shares_metrics else [])}
+        query = urlencode({"task": task, **values, "features": ",".join(sorted(features))})
+        headers = _describe_interval(every)
+        if data_changed_at is not None:
+            headers["X-Data-Changed"] = f"{data_changed_at:.3f}"
+        reply = _require_success(self._call("GET", f"/device/tasks/next?{query}", None, headers))
+        if reply.status != 204:
+            return NextTask(self._read(Ticket, reply))
+        return NextTask(
+            None, _read_seconds(reply, "retry-after", limits.DEVICE_POLL_SECONDS), reply.headers.get("x-waits-for", "")
+        )
+
+    def heartbeat(self, ticket: Ticket, *, has_stopped: bool = False) -> None:
+        """Report that training continues, or hand the ticket back. Raises as `model` does."""
+        body = Heartbeat(ticket=ticket.ticket, has_stopped=has_stopped).model_dump_json().encode()
+        _require_success(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/heartbeat", body, JSON))
+
+    def offer(self, ticket: Ticket, offer: UpdateOffer, part_bytes: int | None = None) -> UpdateReply:
+        """Offer an update: the answer says that it counts, or where to upload it first. Raises as `model` does."""
+        return self._offer(f"/device/rounds/{quote(ticket.round_id, safe='')}/updates", offer, part_bytes)
+
+    def send_update(self, ticket: Ticket, offer: UpdateOffer, update: bytes) -> None:
+        """Offer and upload an update until it counts. The call can be repeated. Raises as `model` does."""
+        offers = chain([offer], repeat(offer.model_copy(update={"tally": None})))
+        self.transfers.upload(lambda size: self.offer(ticket, next(offers), size), MemorySource(update))
+
+    def send_evaluation(self, ticket: Ticket, tally: Tally | None) -> None:
+        """Answer a ticket whose work is `evaluate`; None if the device cannot measure. The call can be repeated. Raises as `model` does."""
+        body = EvaluationAnswer(ticket=ticket.ticket, tally=tally).model_dump_json().encode()
+        _require_success(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/evaluation", body, JSON))
+
+    # --- sites
+
+    def site_work(self, run_id: str | None) -> SiteTicket | None:
+        """Return the site's work in a run, or its oldest work, or None. Raises `WorkUnknown`, and the errors of `model`."""
+        reply = _require_success(
+            self._call("GET", "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else ""), None, {})
+        )
+        if reply.status == 204:
+            return None
+        try:
+            return SiteTicket.model_validate_json(reply.body)
+        except ValidationError as error:
+            named, field = self._read(_NamedWork, reply), ".".join(map(str, error.errors()[0]["loc"]))
+            message = f"this version of Edgetrain does not understand the ticket's {field}: upgrade the site"
+            raise WorkUnknown(message, named.run_id, named.ticket) from error
+
+    def site_answer(self, answer: SiteAnswer, update: bytes | ByteSource = b"") -> None:
+        """End the site's work, with the update that the answer offers. The call can be repeated. Raises as `model` does."""
+        if isinstance(update, bytes) and 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
+            answer = answer.model_copy(update={"update": base64.b64encode(update).decode()})
+        offer = partial(self._offer, "/device/site/answers", answer)
+        if answer.offer is None:
+            offer(None)
+        else:
+            self.transfers.upload(offer, MemorySource(update) if isinstance(update, bytes) else update)
+
+    def site_declare(self, declaration: SiteDeclaration) -> bool:
+        """Say what a run must bring. Returns False if the deployment is too old to understand it. Raises as `model` does."""
+        reply = self._call("POST", "/device/site/declaration", declaration.model_dump_json().encode(), JSON)
+        if reply.status == 404 or _problem(reply.body)[0] == "body_invalid":
+            return False
+        _require_success(reply)
+        return True
+
+    def site_leave(self) -> None:
+        """Leave the federation. Raises as `model` does."""
+        _require_success(self._call("POST", "/device/site/leave", b"", {}))
+
+    # --- all of it
+
+    def _offer(self, path: str, message: Contract, part_bytes: int | None) -> UpdateReply:
+        """The size of parts is a header, because earlier deployments ignore that, but refuse an unknown field."""
+        headers = JSON | ({} if part_bytes is None else {"X-Part-Bytes": str(part_bytes)})
+        return self._read(
+            UpdateReply, _require_success(self._call("POST", path, message.model_dump_json().encode(), headers))
+        )
+
+    def _read(self, kind: type[Reply], reply: Answer) -> Reply:
+        try:
+            return kind.model_validate_json(reply.body)
+        except ValidationError as error:
+            raise ApiRefused(f"{self._identity.api} is not an Edgetrain API") from error
+
+    def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+        """Send one request; repeat it once if it was refused because of this device's clock, or if its token was used already.
+
+        A request may arrive twice, by accident or as a replay. That must not stop the device: with a new token it learns the outcome of the
+        first.
+        """
+        reply = self._send(method, path, body, headers)
+        if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
+            reply = self._send(method, path, body, headers)
+        if reply.status in REFUSED and not _problem(reply.body)[0]:  # API Gateway's own errors have no code
+            raise DeviceRefused(
+                f"the API rejects this device ({reply.status}): it was revoked, or {self._identity.api} belongs to another "
+                "deployment"
+            )
+        return reply
+
+    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+        own = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
+        return self._http.request(method, self._identity.api + path, {**headers, **own}, body)
+
+    def _token(self, *, fresh: bool) -> str:
+        """Return a token. Each changing request needs a new one (`fresh`); reading requests share one until shortly before it expires."""
+        now = self._clock() + self._ahead
+        if not fresh and now < self._kept[1]:
+            return self._kept[0]
+        purpose: Purpose = "change" if fresh else "read"
+        token = new_token(self._key, self._identity.device, self._identity.audience, now, purpose)
+        if not fresh:
+            self._kept = token, now + limits.DEVICE_TOKEN_SECONDS - SPARE_SECONDS
+        return token
+
+    def _set_clock(self, reply: Answer) -> bool:
+        """Adopt the API's clock and return whether that makes a difference."""
+        try:
+            ahead = parsedate_to_datetime(reply.headers.get("date", "")).timestamp() - self._clock()
+        except ValueError:
+            return False
+        if abs(ahead - self._ahead) < TRUSTED_SECONDS:
+            return False
+        self._ahead, self._kept = ahead, ("", 0.0)
+        return True
+
+
+def enrol(http: Http, api: str, code: str, key: PrivateKey, wake: str | None = None) -> Enrolment:
+    """Send the public key and return the API's enrolment of this device. `wake` is the function that wakes a site.
+
+    Raises:
+        ApiRefused: the code is not valid.
+        ApiUnavailable: there is no answer now.
+    """
+    body = EnrolmentRequest(code=code, public_key=public_pem(key.public_key()), wake=wake).model_dump_json().encode()
+    reply = _require_success(http.request("POST", f"{api}/device/enrolment", JSON, body))
+    try:
+        return Enrolment.model_validate_json(reply.body)
+    except ValidationError as error:
+        raise ApiRefused(f"{api} is not an Edgetrain API") from error
+
+
+def _describe_interval(every: float | None) -> dict[str, str]:
+    """Return the header that names a polling interval, if there is one."""
+    return {} if every is None else {"X-Poll-Seconds": f"{min(every, limits.DEVICE_LONGEST_POLL_SECONDS):g}"}
+
+
+def _describe_runtimes() -> dict[str, str]:
+    """Return the headers that say which models this device runs. ONNX Runtime may be installed while it runs."""
+    kinds = {INPUT_KINDS: ",".join(kind.name for kind in KINDS)}
+    return (
+        RUNS_ANY_MODEL
+        | RUNS_LEARNERS
+        | READS_TEXT
+        | AVERAGES_BOXES
+        | kinds
+        | (RUNS_ONNX if find_spec("onnxruntime") else {})
+    )
+
+
+def _require_success(reply: Answer) -> Answer:
+    """Return the answer if the request succeeded, otherwise raise its error."""
+    if 200 <= reply.status < 300:
+        return reply
+    code, reason = _problem(reply.body)
+    if reply.status == 429 or reply.status >= 500:
+        raise ApiUnavailable(f"the API is temporarily unavailable ({reply.status}: {reason})")
+    raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=code)
+
+
+def _read_seconds(reply: Answer, header: str, default: float) -> float:
+    text = reply.headers.get(header, "")
+    return float(text) if text.isdecimal() else default
+
+
+def _was_used(reply: Answer) -> bool:
+    """Return whether the request's token has changed something before."""
+    return reply.status == CONFLICT and _problem(reply.body)[0] == TOKEN_USED
+
+
+def _problem(body: bytes) -> tuple[str, str]:
+    """Return the code and message of an error; errors of API Gateway have no code."""
+    try:
+        problem: Any = json.loads(body)
+        if "error" in problem:
+            return str(problem["error"]["code"]), str(problem["error"]["message"])
+        return "", str(problem["message"])
+    except (ValueError, LookupError, TypeError):
+        return "", "no reason given"

@@ -1,0 +1,266 @@
+"""Live cameras, of which a device answers the newest frame.
+
+One thread receives frames, so that none waits in a buffer. Another decodes the newest one, just in time for the model.
+"""
+
+import io
+import math
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from typing import Final
+
+from edgetrain.clients.device import video
+from edgetrain.clients.device.feeds import next_piece
+from edgetrain.clients.device.frames import Frames
+from edgetrain.clients.device.http import READ_SECONDS
+from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
+from edgetrain.clients.device.refusals import Refusal
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid
+from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.models.inference.predictor import Predictor
+
+#: A stream without an image for this many seconds has stalled.
+STALL_SECONDS: Final = 10.0
+#: Seconds before the first and, at most, before later attempts to reconnect.
+RECONNECT_SECONDS: Final = (0.25, 5.0)
+#: Seconds before a message is repeated.
+REPEAT_SECONDS: Final = 60.0
+#: Decoding begins this many times its usual duration before the model needs the image.
+LEAD: Final = 2.0
+
+#: Requests a camera's URL, and yields its bytes; raises `ApiUnavailable` if none arrive for the given seconds.
+Feed = Callable[[float], Generator[bytes, None, None]]
+
+
+class Camera(Source):
+    """A live source. With `fps`, it yields at most that many images a second. `clock` must be monotonic."""
+
+    is_live = True
+
+    def __init__(self, name: str, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
+        self._name, self._period, self._clock = name, 0.0 if fps is None else 1 / fps, clock
+        self._changed, self._closed = threading.Condition(), threading.Event()
+        self._newest: InputImage | None = None
+        self._decoded: InputImage | None = None
+        self._problems: deque[InputInvalid] = deque()
+        self._reported: dict[str, float] = {}
+        #: What ended a thread; `read` raises it.
+        self._failure: Exception | None = None
+        self._frames = 0
+        self._interface: ModelInterface | None = None
+        #: When `fps` allows the next image, and when the model will probably be ready for it.
+        self._allowed_at = self._needed_at = -math.inf
+        self._decoding_seconds = self._answering_seconds = 0.0
+        self._threads: list[threading.Thread] = []
+        self._is_once = self._has_all_arrived = self._is_drained = False
+
+    def _receive(self) -> None:
+        """Give the camera's bytes to `_split`, until there are no more or the source is closed."""
+        raise NotImplementedError
+
+    # --- the model's thread
+
+    def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
+        """See `Source`. It yields one image at most; if `is_last`, it waits for it."""
+        with self._changed:
+            self._interface, self._needed_at = predictor.interface, -math.inf
+            self._start(is_once=is_last)
+            if self._decoded is None:
+                self._changed.notify_all()
+            if is_last:  # a damaged frame may be followed by an intact one
+                self._changed.wait_for(self._has_outcome, STALL_SECONDS)
+            self._changed.wait_for(lambda: self._has_outcome() or self._problems, None if is_last else LOOK_SECONDS)
+            frame, self._decoded = self._decoded, None
+            problems = [self._problems.popleft() for _ in range(len(self._problems))]
+            self.has_ended, began = self._is_drained, self._clock()
+            if frame is not None:
+                self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
+                self._changed.notify_all()
+        if self._failure is not None:
+            raise self._failure
+        yield from problems
+        if frame is not None:
+            yield frame
+            self._answering_seconds = self._clock() - began
+
+    def close(self) -> None:
+        """See `Source`."""
+        with self._changed:
+            self._closed.set()
+            self._changed.notify_all()
+
+    def _has_outcome(self) -> bool:
+        return self._decoded is not None or self._is_drained or self._failure is not None
+
+    def _start(self, *, is_once: bool) -> None:
+        if not self._threads:
+            self._is_once = is_once
+            for name, work in {"camera": self._receive_all, "decoder": self._decode_all}.items():
+                self._threads.append(
+                    threading.Thread(target=self._run_and_keep_failure, args=(work,), name=name, daemon=True)
+                )
+                self._threads[-1].start()
+
+    def _run_and_keep_failure(self, work: Callable[[], None]) -> None:
+        try:
+            work()
+        except Exception as error:
+            with self._changed:
+                self._failure = error
+                self._changed.notify_all()
+
+    def _report(self, message: str) -> None:
+        """Pass a problem on, unless that was done a moment ago."""
+        with self._changed:
+            now = self._clock()
+            self._reported = {text: at for text, at in self._reported.items() if now - at < REPEAT_SECONDS}
+            if message not in self._reported:
+                self._reported[message] = now
+                self._problems.append(Refusal(message, "camera"))
+                self._changed.notify_all()
+
+    # --- the receiving thread
+
+    def _receive_all(self) -> None:
+        self._receive()
+        with self._changed:
+            self._has_all_arrived = True
+            self._changed.notify_all()
+
+    def _split(self, frames: Frames, piece: bytes, *, is_last: bool = False) -> bool:
+        """Replace the newest frame by those that `piece` completes, and return whether there was one."""
+        before = self._frames
+        for frame in frames.read(piece, is_last=is_last):
+            if isinstance(frame, PictureInvalid):
+                self._report(f"{self._name}: a frame was skipped: {frame}")
+                continue
+            with self._changed:
+                self._frames += 1
+                self._newest = InputImage(self._name, TrustedImage(frame), self._frames, time.time())
+                self._changed.notify_all()
+        return self._frames > before
+
+    def _wait_until(self, moment: Callable[[], float]) -> bool:
+        """Wait, holding `_changed`, until a moment that other threads may change. Return False if the source was closed."""
+        while not self._closed.is_set() and (left := moment() - self._clock()) > 0:
+            self._changed.wait(min(left, threading.TIMEOUT_MAX) if left < math.inf else None)
+        return not self._closed.is_set()
+
+    # --- the decoding thread
+
+    def _decode_all(self) -> None:
+        while (frame := self._take_newest()) is not None and self._interface is not None:
+            began = self._clock()
+            try:
+                frame.image.example(self._interface)
+            except PictureInvalid as error:
+                self._report(f"{self._name}: a frame was skipped: {error}")
+                continue
+            with self._changed:
+                self._decoded, self._decoding_seconds = frame, self._clock() - began
+                self._changed.notify_all()
+        with self._changed:
+            self._is_drained = True
+            self._changed.notify_all()
+
+    def _take_newest(self) -> InputImage | None:
+        """Return the newest frame when it is due; None if no more will come."""
+        with self._changed:
+            if not self._wait_until(self._compute_due_time):
+                return None
+            frame, self._newest = self._newest, None
+            now = self._clock()
+            # A small delay is made up for, so that the rate is the one asked for.
+            self._allowed_at = (self._allowed_at if now - self._allowed_at < self._period else now) + self._period
+            self._changed.notify_all()
+            return frame
+
+    def _compute_due_time(self) -> float:
+        if self._decoded is not None:
+            return math.inf
+        if self._newest is None:
+            return -math.inf if self._has_all_arrived else math.inf
+        return max(self._allowed_at, self._needed_at)
+
+
+class HttpCamera(Camera):
+    """A camera that answers a GET request with an MJPEG stream, or with its current image."""
+
+    def __init__(self, url: str, feed: Feed, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
+        super().__init__("camera", fps, clock)
+        self._url, self._feed = url, feed
+
+    def _receive(self) -> None:
+        pause, is_slow = RECONNECT_SECONDS[0], self._is_once
+        while self._is_wanted():
+            began, before = self._clock(), self._frames
+            try:
+                self._request(READ_SECONDS if is_slow else STALL_SECONDS)
+            except ApiUnavailable as error:
+                self._report(str(error) if self._is_once else f"{error}; reconnecting")
+                # A snapshot may take long, such as one with a long exposure.
+                is_slow = self._frames == before and self._clock() - began >= STALL_SECONDS
+                pause = RECONNECT_SECONDS[0] if self._frames > before else min(2 * pause, RECONNECT_SECONDS[1])
+                self._closed.wait(0 if self._is_once else pause)
+            else:
+                pause = RECONNECT_SECONDS[0]
+            if self._is_once:
+                return
+
+    def _is_wanted(self) -> bool:
+        """Wait until another image is wanted, so that no snapshot is requested in vain."""
+        with self._changed:
+            return self._wait_until(lambda: self._allowed_at if self._newest is None else math.inf)
+
+    def _request(self, seconds: float) -> None:
+        """Receive the images of one answer. Raise `ApiUnavailable` if it fails, stalls, or has none."""
+        frames, before, last, start = Frames(), self._frames, self._clock(), b""
+        with closing(self._feed(seconds)) as pieces:
+            for piece in pieces:
+                start += piece[: video.MARK_BYTES - len(start)]
+                if not self._frames and video.MARKS.match(start):
+                    raise video.not_mjpeg("the camera sends video", self._url)
+                if self._split(frames, piece):
+                    last = self._clock()
+                if self._closed.is_set():
+                    return
+                if self._clock() - last > (seconds if self._frames > before else READ_SECONDS):
+                    raise ApiUnavailable("the camera sends data, but no complete JPEG or PNG: expected MJPEG")
+        self._split(frames, b"", is_last=True)
+        if self._frames == before:
+            raise ApiUnavailable(
+                "the camera's answer has no JPEG or PNG: expected the URL of its stream or snapshot, not that of a web page"
+            )
+
+
+class PipedCamera(Camera):
+    """MJPEG on standard input."""
+
+    def __init__(
+        self, stream: io.BufferedIOBase, fps: float | None, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        super().__init__(STANDARD_INPUT, fps, clock)
+        self._stream = stream
+
+    def close(self) -> None:
+        """See `Source`. It waits for its threads, because Python aborts at its exit if one is reading standard input."""
+        super().close()
+        for thread in self._threads:
+            thread.join()
+
+    def _receive(self) -> None:
+        frames, last, start = Frames(), self._clock(), b""
+        while not self._closed.is_set() and (piece := next_piece(self._stream)) != b"":
+            start += (piece or b"")[: video.MARK_BYTES - len(start)]
+            video.refuse_piped(start)
+            if piece is not None and self._split(frames, piece):
+                last = self._clock()
+            elif self._clock() - last > STALL_SECONDS:
+                self._report(f"standard input has had no JPEG or PNG for {STALL_SECONDS:g} seconds: expected MJPEG")
+        self._split(frames, b"", is_last=True)
+        if not self._frames:
+            self._report("standard input ended without a JPEG or PNG: expected MJPEG, as from `ffmpeg -f mjpeg`")

@@ -1,0 +1,252 @@
+"""Keep a device's training data current: all that is below a folder, as one client's. They never leave the device."""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain.clients.shared.data import format_as_setting, open_owner_folder, read_by_trainer, read_opened_examples
+from edgetrain.clients.shared.results import check_nothing_removed, hash_versions, list_versions
+from edgetrain.common.cores import limited_to
+from edgetrain.common.memory import usable_memory
+from edgetrain.common.text.printable import shortened
+from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
+from edgetrain.datasets.decoded import Decoded
+from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut, own_test_set
+from edgetrain.datasets.kinds import load_source_module
+from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task
+from edgetrain.datasets.opening import Folder
+from edgetrain.errors import DataFileInvalid, TicketDeclined
+from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.models.runtime.own_data import OwnData
+from edgetrain.models.runtime.programs import Program
+from edgetrain.tasks.base import columns_of
+
+OWNER: Final = "device"
+#: Images are in memory twice while some are held out, or their folder is read again.
+COPIES: Final = 2
+NO_METRICS: Final = "No metrics are sent, and all examples are trained on"
+#: Endings of files that are most likely meant for our own readers.
+USUAL: Final = (".npz", ".csv")
+
+
+def as_in_a_policy(name: str, value: str) -> str:
+    """Return an option for the owner of a device that has no policy's file."""
+    return f"{format_as_setting(name, value)} (in a --policy)"
+
+
+def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
+    return folder.formats(make_reader_task(spec))[:1] == ["images"]
+
+
+def _find_last_change(place: Path, files: Iterable[Path]) -> float:
+    """Return when a file below `place` was last added, changed, moved or deleted, also one that was copied with its old date."""
+    paths, latest = set(files), 0.0
+    for folder in {file.parent for file in paths}:
+        paths.update(one for one in (folder, *folder.parents) if one.is_relative_to(place))
+    for path in paths:
+        with suppress(FileNotFoundError):  # deleted meanwhile, which the next refresh sees
+            latest = max(latest, path.stat().st_ctime)
+    return latest
+
+
+class DataFolder:
+    """The examples in a folder. `refresh` reads the files again if one has changed, and decodes only the images that are new.
+
+    The task is known only when there is work. Until then the files are checked and counted as far as that is possible without it.
+    If it `may_be_own`, a trainer whose `read` takes any files, they are not opened before.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        say: Callable[[str], None],
+        settings: SiteData | None = None,
+        *,
+        may_be_own: bool = False,
+        cores: int | None = None,
+    ) -> None:
+        """Read the files, with the `settings` of a policy if there is one, on at most `cores`.
+
+        Raises:
+            DataFileInvalid: there is none, or one is invalid.
+        """
+        self._path, self._say, self._settings = folder, say, settings or SiteData()
+        self._words = as_in_a_policy if settings is None else format_as_setting
+        self._told, self._decoded = set[str](), Decoded()
+        self._read: tuple[TaskSpec, ClientExamples] | None = None
+        self._divided: ClientExamples | None = None
+        self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
+        self._marks = list_versions(self._path)
+        try:
+            with limited_to(cores):
+                self._open(None)
+        except DataFileInvalid as error:
+            if not self._marks or any(file.suffix.lower() in USUAL for file in self._marks):
+                raise
+            raise DataFileInvalid(f"{error}. For a trainer that reads its own data, allow its code") from error
+
+    def __len__(self) -> int:
+        return self._count
+
+    @property
+    def sha256(self) -> str:
+        """The hash of the versions of the files that the examples come from."""
+        return hash_versions(self._versions)
+
+    def check_current(self) -> None:
+        """Raise `WorkRefused` if one of those files has been deleted or shortened since."""
+        check_nothing_removed(self._versions, list_versions(self._path))
+
+    def refresh(self) -> None:
+        """Read changed files. If one is invalid, report it once and keep the previous data, as long as their files last."""
+        try:
+            marks = list_versions(self._path)
+            if marks != self._marks:
+                self._marks = marks
+                with limited_to(self._cores):
+                    self._open(None if self._read is None else self._read[0])
+        except (DataFileInvalid, OSError) as error:  # a file may be deleted meanwhile
+            self._say(f"{error}; training continues with the previous data")
+
+    def read_with_trainer(self, program: Program, client: str, least_tests: int | None = None) -> ClientExamples:
+        """Return the examples that an allowed trainer's own `read` finds now. For `least_tests` see `examples`.
+
+        Raises:
+            DataFileInvalid: it fails the first time, or a setting cannot be applied.
+            TicketDeclined: it fails after an earlier success. A file may still be incomplete, so the device continues.
+        """
+        try:
+            read = read_by_trainer(self._path, program, client, self._settings, self._words)
+        except DataFileInvalid as error:
+            if self._is_own:
+                raise TicketDeclined(str(error)) from error
+            raise
+        self._tell(read.notes)
+        self._read, self._is_own = None, True
+        if not program.spec.counts_own_data:
+            self._count = len(read.x)
+        if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
+            return read
+        whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run
+        self._count = len(whole)
+        return self._for_run(replace(read, x=whole, test_x=whole[:0]), least_tests)
+
+    def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
+        """Return the examples in the program's format. With `least_tests`, a folder without a test set holds out one of at least this size.
+
+        Raises:
+            DataFileInvalid: a file belongs to another task.
+        """
+        read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
+        if least_tests is not None and not len(read.test_x) and not find_kind(spec).is_baseline:
+            return self._divide_recordings(read, spec, least_tests)
+        return self._for_run(
+            read, least_tests, columns_of(make_reader_task(spec)), as_floats=spec.kind == "classification"
+        )
+
+    def _divide_recordings(self, whole: ClientExamples, spec: TaskSpec, least_tests: int) -> ClientExamples:
+        """Let the kind's source hold out a test set, because only it knows which examples overlap or are copies."""
+        if self._divided is None:
+            folder = open_owner_folder(self._path, self._settings, OWNER)
+            try:
+                with limited_to(self._cores):
+                    self._divided = read_opened_examples(folder, spec, self._settings, self._words)
+            except DataFileInvalid as error:  # all are held out, or a file has become invalid
+                self._tell([f"{NO_METRICS}, because no test set can be held out: {error}"])
+                return whole
+        if self._divided.test_people >= least_tests:
+            return self._divided
+        if self._settings.test_share:
+            self._tell(
+                [f"{NO_METRICS}: the test set would have {self._divided.test_people:,}, and it needs {least_tests:,}"]
+            )
+        return whole
+
+    def _for_run(
+        self, read: ClientExamples, least_tests: int | None, columns: Columns | None = None, *, as_floats: bool = False
+    ) -> ClientExamples:
+        """Hold out a test set if the run needs one. With `as_floats`, images in bytes are chosen as the same ones in float32 are."""
+        if least_tests is None or len(read.test_x):
+            unused = least_tests is None and len(read.test_x)
+            self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
+            return read
+        hold_out = StableHoldOut(self._settings.test_share, last=self._settings.test_last)
+        if as_floats and isinstance(read.x, np.ndarray) and read.x.dtype == np.uint8:
+            held = hold_out.mark_by_content(
+                OWNER, len(read.x), (image.astype(np.float32).tobytes() for image in read.x)
+            )
+        else:
+            x = columns.drop_added(read.x) if columns and isinstance(read.x, np.ndarray) else read.x
+            held = hold_out.mark_tests(OWNER, x, read.persons)
+        if not held.all() and (divided := read.split_off_test(held)).test_people >= least_tests:
+            return divided
+        why = (
+            "none would be left to train on"
+            if held.all()
+            else f"it needs {least_tests:,}{'' if read.persons is None else ' people'}"
+        )
+        few = f"the test set would have {held.sum():,} of {len(held):,}, and {why}"
+        self._tell([f"{NO_METRICS}: {few}"] if self._settings.test_share else [])
+        return read
+
+    def _open(self, spec: TaskSpec | None) -> None:
+        folder = open_owner_folder(self._path, self._settings, OWNER)
+        # Whether examples are held out depends on the run.
+        folder.options = replace(
+            folder.options, hold_out=HoldOut(0), has_share=False, validates=False, decoded=self._decoded
+        )
+        if spec is not None:
+            self._keep(folder, spec)
+        elif not self._is_own:
+            with for_the_owner(self._words):
+                self._count = len(self._marks) if self._may_be_own and self._marks else self._count_examples(folder)
+        self._folder, self._versions = folder, self._marks
+        self.changed_at = _find_last_change(self._path, self._marks)
+
+    def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
+        self._check_room(folder, spec)
+        self._divided = None
+        read = read_opened_examples(folder, spec, self._settings, self._words)
+        self._decoded.forget_unused()
+        if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
+            with for_the_owner(self._words):
+                raise own_test_set()
+        if read.columns and [*read.columns] != spec.preprocessing.get(INPUT_NAMES):  # no run can compare their order
+            raise DataFileInvalid(
+                f"task {spec.task} does not name the columns of the tables in {self._path}: expected arrays, or a task with columns"
+            )
+        self._read, self._count = (spec, read), len(read.x)
+        self._tell(read.notes)
+        return read
+
+    def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
+        """Refuse images before they are decoded, if the system would end the program for them."""
+        most = usable_memory() // (COPIES * spec.x.size)
+        if (spec.kind == "detection" or _has_class_folders(folder, spec)) and len(folder.image_files) > most:
+            raise DataFileInvalid(
+                f"{self._path} has {len(folder.image_files):,} images: expected at most {most:,}, which fit into this device's memory "
+                f"for model {spec.model}; move some to another folder"
+            )
+
+    def _count_examples(self, folder: Folder) -> int:
+        """Return the number of examples in the most likely format; or that of its files, if the task decides how many each gives."""
+        found = folder.formats()
+        if not found:
+            raise folder.without_data()
+        kind = list_readers(found[0])[0]
+        if count := getattr(load_source_module(kind), "count_examples", None):
+            return int(count(folder, self._tell))
+        return max(1, sum(file.suffix.lower() in kind.endings for file in folder.files))
+
+    def _tell(self, notes: Iterable[str]) -> None:
+        """Say each note about the data once."""
+        for note in map(shortened, notes):
+            if note not in self._told:
+                self._told.add(note)
+                self._say(note)

@@ -1,0 +1,309 @@
+"""Run one task on a device: answer its input, and synchronise with the API. Neither waits for the other."""
+
+import math
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from edgetrain import __version__, limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.doubts import find_doubtful_class, list_doubtful_windows
+from edgetrain.clients.device.health import HealthMonitor, classify_disk_error
+from edgetrain.clients.device.inputs import Instances
+from edgetrain.clients.device.keeping import Keeper
+from edgetrain.clients.device.models import Models, Running
+from edgetrain.clients.device.own_model import OwnModel
+from edgetrain.clients.device.queue import Queue, Sighting
+from edgetrain.clients.device.recordings import find_follower
+from edgetrain.clients.device.scenes import as_rgb
+from edgetrain.clients.device.watching import Watcher
+from edgetrain.contracts import DeviceReport
+from edgetrain.contracts.devices import DeviceProblem, RefusedInput
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import ApiRefused, ApiUnavailable, ModelDiverged, ReleaseRefused, RolloutOutdated, UsageError
+from edgetrain.federated.fleet.health import CAUSES, is_serious
+from edgetrain.inputs.encoders import Inputs
+from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.inputs.images.photographs import scale
+from edgetrain.inputs.refusals import make_wrong_input_error
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.predictor import Predictor
+
+
+@dataclass(frozen=True)
+class Seen:
+    """Answers, the version that gave them, and the doubtful detections in the first image, reported or not."""
+
+    version: int
+    answers: Answers
+    doubtful: tuple[Detection, ...] = ()
+
+    @property
+    def detections(self) -> tuple[Detection, ...]:
+        """Return the objects in the first image; none if the model is not a detector."""
+        return self.answers.detections[0] if self.answers.detections else ()
+
+
+class Device:
+    """One task on this device."""
+
+    def __init__(
+        self,
+        *,
+        task: str,
+        api: DeviceApi,
+        models: Models | OwnModel,
+        queue: Queue,
+        health: HealthMonitor,
+        watcher: Watcher,
+        choice: Choice,
+        say: Callable[[str], None],
+        clock: Callable[[], float],
+        keeper: Keeper | None = None,
+    ) -> None:
+        """`say` receives messages for people, and `keeper` doubtful images."""
+        self._keeper, self._watcher, self._is_staged = keeper, watcher, False
+        self.task, self.models, self.queue, self.health = task, models, queue, health
+        self._api, self._choice, self._say, self.clock = api, choice, say, clock
+        self._image_count = self._errors = 0
+        self._reported: tuple[object, ...] | None = None
+        #: Why the last poll's version was not installed.
+        self._obstacle: DeviceProblem | None = None
+        self._reported_at = self._kept_at = 0.0
+        self._refusal = ""
+        #: The seconds that the API requested at the last poll, or 0.
+        self.requested_pause = 0.0
+
+    # --- predictions
+
+    def predictor(self, *, has_camera: bool = False) -> Predictor | None:
+        """Return the predictor of the running version, if there is one. It fails if only its predecessor fits the options.
+
+        Raises:
+            UsageError: images should be sent, but it is not a detector; or be kept or come from a camera, but it does not take them.
+        """
+        while (running := self.models.running) is not None:
+            if (misfit := self._explain_misfit(running.predictor, has_camera=has_camera)) is None:
+                return running.predictor
+            message = self.models.fall_back_if(
+                lambda previous: self._explain_misfit(previous.predictor, has_camera=has_camera) is None,
+                running,
+                CAUSES["wrong_kind"],
+            )
+            if message is None:
+                raise UsageError(misfit)
+            self._say(message)
+        return None
+
+    def _explain_misfit(self, predictor: Predictor, *, has_camera: bool) -> str | None:
+        if predictor.detector is None and self._choice.given not in {None, "none"}:
+            return f"--send is {self._choice.given!r}, but task {self.task} is not a detector: its input is never sent, so leave out --send"
+        if self._keeper is not None and not (_can_keep(predictor.interface) or _can_keep_windows(predictor)):
+            return (
+                f"--keep stores the doubtful input of a detector or a classifier of images or recordings, but task {self.task} is not one: "
+                "leave out --keep"
+            )
+        if has_camera and predictor.interface.takes != "pictures":
+            return f"--camera is given, but {make_wrong_input_error(predictor.interface, 'images')}"
+        return None
+
+    def predict(self, inputs: Inputs, cut_for: Running | None = None) -> Seen | None:
+        """Answer rows, arrays or images; return None while no version runs. For `cut_for` see `Models.predict`.
+
+        Raises:
+            InputInvalid: an instance is invalid.
+            ModelDiverged: the model failed.
+        """
+        running = cut_for or self.models.running
+        try:
+            answer = None if running is None else self.models.predict(inputs, running)
+        except ModelDiverged:
+            self._errors += len(inputs) == 1
+            raise
+        if running is None or answer is None:
+            return None
+        self._image_count += len(inputs)
+        seen = Seen(*answer)
+        if seen.answers.counts is not None:
+            self._watcher.count(running, seen.answers.counts)
+        return seen
+
+    def end_input(self) -> None:
+        """Judge a large input that has ended as a day. A roll-out's stage gets a last report."""
+        running = self.models.running
+        self._watcher.end_days(running.version if running else None, has_input_ended=True)
+        if self._is_staged:
+            self._reported = None
+
+    def answer_windows(self, running: Running, windows: Instances) -> Seen | None:
+        """Answer the windows that were cut for a version as `predict` does, and keep doubtful ones."""
+        predictor, seen = running.predictor, self.predict(windows.inputs, running)
+        follower = find_follower(predictor)
+        if seen is not None and self._keeper is not None and follower is not None and _can_keep_windows(predictor):
+            for at, label in list_doubtful_windows(seen.answers):
+                self._keeper.offer_window(
+                    follower, windows.part(at, at + 1), label, seen.answers.labels, predictor.label_column
+                )
+        return seen
+
+    def look(self, file: bytes | TrustedImage) -> Seen | None:
+        """Answer an image of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
+
+        Raises:
+            PictureInvalid: it is not a valid image.
+        """
+        image = TrustedImage(file) if isinstance(file, bytes) else file
+        running, body = self.models.running, image.body
+        if running is not None and running.predictor.interface.takes == "pictures":
+            image.example(running.predictor.interface)  # so that its faults are not called those of a row
+        seen = self.predict([image])
+        if seen is None:
+            return None
+        interface, found = seen.answers.interface, seen.answers.detections
+        if self._keeper is not None and _can_keep(interface):
+            self._keeper.offer(
+                body,
+                as_rgb(image.example(interface)),
+                detections=None if found is None else seen.detections,
+                doubtful=find_doubtful_class(seen.answers) if found is None else seen.doubtful,
+                labels=seen.answers.labels,
+            )
+        if found is None:
+            return seen
+        now = self.clock()
+        if now - self._kept_at >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
+            self._kept_at = now
+            self._keep(body, seen)
+        return seen
+
+    def _keep(self, body: bytes, seen: Seen) -> None:
+        sighting = Sighting(
+            id=uuid.uuid4().hex,
+            task=self.task,
+            version=seen.version,
+            objects=Sighting.rows(seen.detections),
+            seen_at=datetime.fromtimestamp(self.clock(), UTC).isoformat(timespec="seconds"),
+        )
+        self.queue.add(sighting, scale(body))
+
+    # --- synchronisation with the API
+
+    def sync(self, every: float | None = None, *, may_sleep: bool = False) -> None:
+        """Follow the roll-out, report the state, and send queued images, even if a version's file cannot be downloaded.
+
+        `every` is the polling interval of a caller that follows `requested_pause`.
+
+        Raises:
+            ApiUnavailable: the API does not answer now, or a download failed.
+            DeviceRefused: the API does not accept this device.
+        """
+        self.requested_pause = 0
+        assigned, missing = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep), None
+        self.requested_pause, self._is_staged = assigned.seconds, assigned.is_staged
+        try:
+            done = self.models.update(assigned, self._api.transfers.download)
+            self._obstacle = "own_model" if isinstance(self.models, OwnModel) and self.models.is_overriding else None
+        except ReleaseRefused as error:
+            done = f"rejected a new version: {error}"
+            self._obstacle = "rollout_outdated" if isinstance(error, RolloutOutdated) else "rollout_invalid"
+        except OSError as error:
+            done = f"cannot store a new version: {error.strerror or error}"
+            self._obstacle = classify_disk_error(error)
+        except ApiUnavailable as error:
+            done, missing, self._obstacle = None, error, "download_failed"
+        if done is not None:
+            self._say(done)
+        # The answer to a report says why a device is refused its version, and tells the operator.
+        self._report(
+            assigned.report_seconds or limits.DEVICE_REPORT_SECONDS, is_urgent=assigned.refusal != self._refusal
+        )
+        self._refusal = assigned.refusal
+        self._send()
+        if missing is not None:
+            raise missing
+
+    def send_news(self) -> None:
+        """Report a changed state and send queued images, without a poll. Raises as `sync` does."""
+        self._report(math.inf)
+        self._send()
+
+    def sum_up_refusals(self) -> RefusedInput | None:
+        """Return what the running version has refused of the latest input, and keep that for the next start."""
+        running = self.models.running
+        return self.health.sum_up(running.version if running else None)
+
+    def _report(self, seconds: float, *, is_urgent: bool = False) -> None:
+        """Report news and shared counts at once, and an unchanged state if the last report is this old, or if it `is_urgent`."""
+        running, failure = self.models.running, self.models.state.failure
+        found: list[DeviceProblem | None] = [self._obstacle, self.health.probe_disk()]
+        problems, refused = tuple(one for one in dict.fromkeys(found) if one is not None), self.sum_up_refusals()
+        # Occasional bad input is news only once, so that it does not multiply a fleet's requests.
+        serious = (refused.cause, refused.columns) if refused is not None and is_serious(refused) else None
+        news = (running.version if running else None, failure, problems, serious, self.health.has_refused)
+        watcher, is_due = (
+            self._watcher,
+            news != self._reported or is_urgent or self.clock() - self._reported_at >= seconds,
+        )
+        watcher.end_days(news[0])
+        if is_due and self._is_staged:
+            watcher.share_early()
+        if (part := watcher.release_part()) is None and not is_due:
+            return
+        report = DeviceReport(
+            task=self.task,
+            version=news[0],
+            failure=failure,
+            pictures=self._image_count,
+            errors=self._errors,
+            queued=len(self.queue),
+            dropped=self.queue.dropped,
+            software=__version__,
+            problems=problems,
+            refused=refused,
+            answered=watcher.get_answered(running.version)
+            if running and (self._is_staged or watcher.sharing)
+            else None,
+        )
+        if part is None:
+            self._send_report(report)
+        while part is not None:
+            try:
+                self._send_report(report.model_copy(update={"counts": part}))
+            except ApiRefused as error:  # a retry would be refused too
+                self._send_report(report)
+                self._say(f"the API rejected counts of version {part.version}: {error}")
+            watcher.forget_part(part)
+            part = watcher.release_part()
+        self._reported, self._reported_at = news, self.clock()
+
+    def _send_report(self, report: DeviceReport) -> None:
+        try:
+            self._api.report(report)
+        except ApiRefused as error:
+            # With this code the API has stored the report, and the device keeps its version.
+            if error.code != "upgrade_needed":
+                raise
+            self._say(str(error))
+
+    def _send(self) -> None:
+        for path, sighting, image in self.queue.read_images():
+            try:
+                self._api.feedback(sighting, image)
+            except ApiRefused as error:  # a retry would be refused too
+                self._say(f"the API rejected the image of {sighting.seen_at}: {error}")
+            self.queue.remove(path)
+
+
+def _can_keep_windows(predictor: Predictor) -> bool:
+    """Return whether a model's answer for a window of a recording is one class, which an owner can correct."""
+    interface = predictor.interface
+    return interface.kind == "classification" and not interface.steps and find_follower(predictor) is not None
+
+
+def _can_keep(interface: ModelInterface) -> bool:
+    """Return whether a model's answer for an image is boxes or one class, which an owner can correct."""
+    is_classifier = interface.kind == "classification" and interface.takes == "pictures" and not interface.steps
+    return interface.kind == "detection" or is_classifier

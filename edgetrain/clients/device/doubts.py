@@ -1,0 +1,71 @@
+"""Find the doubtful answers of a version: detections with a score near its threshold, or a class that is barely the most probable."""
+
+from dataclasses import dataclass, replace
+from typing import Final, Self
+
+from edgetrain.common.array_types import Float64
+from edgetrain.common.text.option_words import as_flag
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.inputs.encoders import Inputs
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.thresholds import lowest_doubtful
+from edgetrain.models.inference.answers import Answers, compute_best_scores
+from edgetrain.models.inference.predictor import Predictor
+
+#: Reported detections with a lower score are doubtful, if the version has no doubt score.
+DOUBTFUL_SCORE: Final = 0.6
+#: A class is doubtful unless it is this many times as probable as the next one.
+CLEAR_RATIO: Final = 3.0
+
+
+@dataclass(frozen=True)
+class Doubts:
+    """A version's doubt `score`, if its validation has given one."""
+
+    score: float | None
+
+    @classmethod
+    def read(cls, manifest: Manifest) -> Self:
+        """Read a version's doubt score."""
+        score = manifest.lineage.get(DOUBT_SCORE)
+        return cls(score if isinstance(score, int | float) else None)
+
+    def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
+        """Return the counted answers, and the doubtful detections in the first image, which may be too weak to be among them.
+
+        Raises as `Predictor.predict` does.
+        """
+        if self.score is None or predictor.detector is None:
+            answers = predictor.predict(inputs, words=as_flag, count=True)
+            return answers, _below(DOUBTFUL_SCORE, answers)
+        least = predictor.detector.min_score
+        wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score), count=True)
+        # A box never suppresses one with a higher score, so these are the detections that `least` gives.
+        found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())
+        values = compute_best_scores(found, len(wider.labels))
+        return replace(wider, detections=found, values=values), _below(self.score, wider)
+
+
+def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
+    """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful; otherwise nothing."""
+    probabilities = answers.values[0]
+    if _is_clear(probabilities):
+        return ()
+    return (Detection(int(probabilities.argmax()), float(probabilities.max()), 0.0, 0.0, 1.0, 1.0),)
+
+
+def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
+    """Return the position and the class of each doubtful answer. Equal probabilities for all classes mean silence, which is no doubt."""
+    return [
+        (at, int(row.argmax())) for at, row in enumerate(answers.values) if row.min() < row.max() and not _is_clear(row)
+    ]
+
+
+def _is_clear(probabilities: Float64) -> bool:
+    second, best = sorted(probabilities)[-2:]
+    return bool(best >= CLEAR_RATIO * second)
+
+
+def _below(score: float, answers: Answers) -> tuple[Detection, ...]:
+    return tuple(one for one in answers.detections[0] if one.score < score) if answers.detections else ()

@@ -1,0 +1,99 @@
+"""Download files to the disk, and cache those that tickets name under their SHA-256, so that a program is downloaded once."""
+
+import hashlib
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+
+from edgetrain.clients.device.disk import UNFINISHED, Disk
+from edgetrain.clients.device.http import TASK_FILE, may_be_message, require_whole, verify_pieces
+from edgetrain.common.pieces import pieces_of, sha256_of_file
+from edgetrain.contracts import TaskFile
+from edgetrain.errors import ApiUnavailable
+
+#: Yields the file at a URL, which has a size, from a byte on.
+Download = Callable[[str, int, int], Iterable[bytes]]
+
+
+def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
+    """Make `path` this file. What an earlier call has received is kept, also by another process; wrong content is removed.
+
+    Raises:
+        ApiUnavailable: the download has failed, or has other content. The error names the file by `name`.
+        OSError: the disk is full or broken. No part of the file remains.
+    """
+    if path.is_file() and sha256_of_file(path) == file.sha256:
+        return
+    unfinished = path.with_name(path.name + UNFINISHED)
+    try:
+        with unfinished.open("ab") as target:
+            start = target.tell()
+            for piece in download(file.url, file.size, start):
+                disk.write(target, piece)
+                if target.tell() > file.size:
+                    break
+            end = target.tell()
+            if may_be_message(start, end, file.size):
+                target.truncate(start)
+            disk.sync(target)
+    except OSError:
+        disk.remove(unfinished)
+        raise
+    if file.size and not unfinished.stat().st_size:
+        disk.remove(unfinished)
+    require_whole(end, name, file.size, file.sha256)
+    if sha256_of_file(unfinished) != file.sha256:
+        disk.remove(unfinished)
+        raise ApiUnavailable(f"{name} does not match its SHA-256 {file.sha256}")
+    disk.replace(unfinished, path)
+    disk.sync_folder(path.parent)
+
+
+class KeptFiles:
+    """The cached files in one folder."""
+
+    def __init__(self, folder: Path, disk: Disk, download: Download) -> None:
+        self._folder, self._disk, self._download = folder, disk, download
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def read(self, file: TaskFile) -> bytes:
+        """Return the file's bytes, from the disk or the network.
+
+        Raises:
+            ApiUnavailable: the download failed, or has other content.
+        """
+        body = self.find(file.sha256)
+        if body is not None:
+            return body
+        try:
+            return self._fetch_file(file).read_bytes()
+        except OSError:  # a device with a full disk still trains
+            return b"".join(verify_pieces(self._download(file.url, file.size, 0), TASK_FILE, file.size, file.sha256))
+
+    def pieces(self, file: TaskFile) -> Iterator[bytes]:
+        """Return the content of a file that may not fit in memory. It is downloaded unless the cached one is intact.
+
+        Raises:
+            ApiUnavailable: as `read`.
+            OSError: the disk is full.
+        """
+        return pieces_of(self._fetch_file(file))
+
+    def _fetch_file(self, file: TaskFile) -> Path:
+        path = self._folder / file.sha256
+        download_file(self._disk, path, file, self._download, TASK_FILE)
+        return path
+
+    def find(self, sha256: str) -> bytes | None:
+        """Return the cached bytes with this SHA-256, or None."""
+        try:
+            body = (self._folder / sha256).read_bytes()
+        except FileNotFoundError:
+            return None
+        return body if hashlib.sha256(body).hexdigest() == sha256 else None
+
+    def sweep(self, keep: Iterable[TaskFile]) -> None:
+        """Remove all files except these, and what has arrived of them."""
+        kept = {file.sha256 for file in keep}
+        for path in self._folder.iterdir():
+            if path.name.removesuffix(UNFINISHED) not in kept:
+                self._disk.remove(path)

@@ -1,0 +1,184 @@
+"""A file, or a watched folder, as a source. Each file is answered, or named in a message."""
+
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device import video
+from edgetrain.clients.device.answered import Answered, Progress
+from edgetrain.clients.device.growing import JSON_LINES_ENDINGS, GrowingFile
+from edgetrain.clients.device.inputs import LOOK_SECONDS, Chunk, Input, InputImage, Notice, Part, Source
+from edgetrain.clients.device.lines import parse_instance
+from edgetrain.clients.device.recordings import CompleteInput, check_options, find_follower
+from edgetrain.common.text.folders import files_below
+from edgetrain.errors import DataFileInvalid, InputInvalid
+from edgetrain.inputs.declarations import find_served_kind
+from edgetrain.inputs.encoders import ARRAY_ENDINGS, JSON_ENDINGS
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.images.decoding import own_formats
+from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.inputs.tables import sheets
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.spec import TABLES
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_file, read_json_instances
+
+IMAGE_ENDINGS: Final = frozenset(own_formats())
+#: The files of a folder that are read. A `.txt` file is more often a description than a table.
+ENDINGS: Final = IMAGE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *TABLES.endings} - {".txt"}
+#: Files that are read only whole.
+WHOLE_ENDINGS: Final = frozenset({".json", *ARRAY_ENDINGS, ".xlsx", ".xls", ".xlsm", ".ods", ".parquet"})
+#: Files that are renamed when they are complete.
+UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
+#: After so many seconds without a change, a file's last line does not wait for its line end.
+QUIET_SECONDS: Final = 5.0
+#: The most kinds of skipped files that are named.
+MAX_NOTICES: Final = 100
+
+
+class Files(Source):
+    """A file, or the files below a folder with one of the `endings`, by name. A file that is written again counts as new.
+
+    With `answered`, it continues where an earlier start has stopped. It does not look into the `excluded` folders.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        endings: frozenset[str] = ENDINGS,
+        *,
+        is_watched: bool = True,
+        answered: Answered | None = None,
+        pause: float = LOOK_SECONDS,
+        reading: Reading | None = None,
+        options: Mapping[str, str] | None = None,
+        excluded: Collection[Path] = (),
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._path, self._endings, self._is_watched, self._answered = path, endings, is_watched, answered
+        self._reading, self._excluded, self._clock = reading or Reading(), {one.resolve() for one in excluded}, clock
+        self._options = options or {}
+        self._seen: dict[str, Progress] = {}
+        #: The texts, each with the time at which its last change was seen.
+        self._growing: dict[str, tuple[GrowingFile, float]] = {}
+        #: The endings and the faults of folders that were named.
+        self._named: set[str] = set()
+        self._is_first, self.pause, self.ends_by_itself = True, pause, not is_watched
+
+    def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
+        """See `Source`."""
+        check_options(predictor, self._options)
+        files = {self._path.name: self._path}
+        if self._path.is_dir():
+            files, problems = self._list(predictor)
+            yield from problems
+        if self._is_first:
+            self._is_first = False
+            self._seen = {} if self._answered is None else self._answered.load(files)
+        self._seen = {name: progress for name, progress in self._seen.items() if name in files}
+        self._growing = {name: file for name, file in self._growing.items() if name in files}
+        if self._answered is not None:
+            self._answered.keep_only(files)
+        for name, path in sorted(files.items()):
+            try:
+                yield from self._news(predictor, name, path, is_last=is_last)
+            except OSError as error:
+                if not (self._is_watched and isinstance(error, FileNotFoundError)):  # else it was deleted meanwhile
+                    yield InputInvalid(f"{name} cannot be read: {error.strerror or error}")
+        self.has_ended = not self._is_watched
+
+    def _list(self, predictor: Predictor) -> tuple[dict[str, Path], list[Input]]:
+        """Return the files to read by their names, and a message for each new kind of thing that is not read."""
+        files, faults, problems = dict[str, Path](), list[DataFileInvalid](), dict[str, Input]()
+        endings = self._endings
+        if endings == ENDINGS:
+            endings |= {*find_served_kind(predictor.interface).endings} - {".txt"}
+        for path in files_below(self._path, excluded=self._excluded, faults=faults):
+            name, ending = path.relative_to(self._path).as_posix(), path.suffix.lower()
+            if ending in endings:
+                files[name] = path
+            elif ending in video.ENDINGS:
+                problems.setdefault(
+                    ending, InputInvalid(str(video.not_mjpeg(f"{name} is a video file", str(path), then="--input")))
+                )
+            elif ending not in UNFINISHED_ENDINGS:
+                kind = f"that end in {ending}" if ending else "without an ending"
+                problems.setdefault(ending, Notice(f"{name} is skipped, like all files {kind}"))
+        problems |= {str(fault): InputInvalid(str(fault)) for fault in faults}
+        new = [key for key in problems if key not in self._named][: MAX_NOTICES - len(self._named)]
+        self._named.update(new)
+        return files, [problems[key] for key in new]
+
+    def _news(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
+        """Yield what a file has, if it has changed, or if its last line has waited long enough."""
+        about, before = path.stat(), self._seen.get(name)
+        now = Progress(about.st_mtime_ns, about.st_size)
+        is_new = before is None or before[:2] != now[:2]
+        if is_new:
+            self._seen[name] = now
+            # If a later start continues, a text may still grow.
+            is_finished = (is_last and self._answered is None) or not self._is_watched
+            try:
+                yield from self._read(predictor, name, path, before, is_last=is_finished)
+            except InputInvalid as error:
+                yield error
+        if name not in self._growing:
+            if is_new:
+                self._record(name, now)
+            return
+        growing, changed_at = self._growing[name]
+        was_waiting = growing.is_waiting
+        is_quiet = (time.time() - about.st_mtime if is_last else self._clock() - changed_at) >= QUIET_SECONDS
+        if was_waiting and (is_quiet or is_last):
+            yield from growing.settle(predictor, is_quiet=is_quiet)
+        if not growing.is_waiting and (is_new or was_waiting):
+            self._record(name, growing.progress._replace(changed_ns=now.changed_ns, size=now.size))
+
+    def _record(self, name: str, progress: Progress) -> None:
+        if self._answered is not None:
+            self._answered.record(name, progress)
+
+    def _read(
+        self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
+    ) -> Iterator[Input]:
+        ending, origin = path.suffix.lower(), InputOrigin(name, self._reading, self._options)
+        if ending in IMAGE_ENDINGS:
+            if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
+                raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
+            yield InputImage(name, TrustedImage(path.read_bytes()))
+        elif ending == ".json" and find_served_kind(predictor.interface).is_baseline:
+            for row, instance in enumerate(read_json_instances(path)):
+                yield Chunk(partial(self._read_instance, name, row, instance), predictor)
+        elif ending in JSON_LINES_ENDINGS or (ending not in WHOLE_ENDINGS and _can_follow(predictor, path, origin)):
+            known = self._growing.get(name)
+            file = (
+                known[0]
+                if known
+                else GrowingFile(path, origin, predictor, before, lambda done: self._record(name, done))
+            )
+            self._growing[name] = file, self._clock()
+            is_empty = True
+            for part in file.read(predictor, is_last=is_last):
+                yield part
+                if isinstance(part, Chunk):
+                    is_empty = is_empty and all(isinstance(one, Notice) for one in part.parts)
+            if is_last and known is None and (is_empty or file.lacks_windows):
+                lack = "rows" if find_follower(predictor) is None else "whole window"
+                raise InputInvalid(f"{name} has no {lack}: expected at least one")
+        else:
+            self._growing.pop(name, None)  # a workbook with the name of a text looked like one while it was empty
+            read = partial(read_file, path=path, reading=self._reading, options=self._options)
+            yield Chunk(partial(CompleteInput, name, read), predictor)
+
+    def _read_instance(self, name: str, row: int, instance: object, predictor: Predictor) -> list[Part]:
+        return [parse_instance(predictor, instance, self._reading, name, "row", row)]
+
+
+def _can_follow(predictor: Predictor, path: Path, origin: InputOrigin) -> bool:
+    """Return whether a version reads a file while it grows."""
+    if (follower := find_follower(predictor)) is not None:
+        return follower.can_follow(path, origin)
+    return predictor.form is not None and sheets.is_text(path)

@@ -1,0 +1,161 @@
+"""Split a stream of bytes into its JPEG and PNG files.
+
+The files' own structure shows where they end, so whatever is between them is skipped, such as the headers of a multipart answer.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.errors import PictureInvalid
+from edgetrain.inputs.images.structure import (
+    END_OF_IMAGE,
+    JPEG,
+    MARKER_IN_SCAN,
+    PNG,
+    SIGNATURES,
+    STANDALONE,
+    START_OF_FRAME,
+    START_OF_SCAN,
+    STRAY_BYTES,
+    damaged,
+)
+
+#: After a JPEG's first marker comes one of a header: rubbish rarely has both.
+START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.escape(SIGNATURES[PNG]))
+#: The segments JFIF and EXIF, and a table of quantisation.
+HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
+START_BYTES: Final = len(SIGNATURES[PNG])
+#: The number of images in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
+IMAGES_IN_FILE: Final = re.compile(
+    rb"\xff\xe2..MPF\0.{,64}?(?:\x01\xb0\x04\0\x01\0\0\0(.)\0\0\0|\xb0\x01\0\x04\0\0\0\x01\0\0\0(.))", re.DOTALL
+)
+Frame = bytes | PictureInvalid
+
+
+class TornError(Exception):
+    """The image is not continued here."""
+
+
+class Frames:
+    """One stream, which arrives in pieces. Only the unfinished image is kept."""
+
+    def __init__(self, largest: int = limits.PHOTOGRAPH_BYTES) -> None:
+        """An image with more than `largest` bytes is given up."""
+        self._largest, self._bytes = largest, bytearray()
+        #: Further images that belong to the last file.
+        self._attached = 0
+        self._is_first = True
+        self._drop(0)
+
+    def _drop(self, count: int) -> None:
+        """Forget the first bytes, and look for a new image."""
+        del self._bytes[:count]
+        #: Where the image's next part is expected (0: none has begun), and where the next image may begin if it is not there.
+        self._at, self._sure = 0, 1
+        self._has_size = self._in_scan = False
+        #: The bytes that were skipped since the last segment, and whether a segment was one that only an image has.
+        self._strays, self._has_header = 0, False
+        self._image_count = 1
+
+    def read(self, piece: bytes, *, is_last: bool = False) -> Iterator[Frame]:
+        """Yield the files that `piece` completes, and an error for each one that is torn."""
+        self._bytes += piece
+        while self._at or self._begins():
+            try:
+                is_whole = self._jpeg() if self._bytes.startswith(SIGNATURES[JPEG]) else self._png()
+            except TornError:
+                yield from self._give_up(damaged("it ends too early"))
+                continue
+            if is_whole:
+                yield from self._complete()
+            elif len(self._bytes) > self._largest:
+                yield from self._give_up(PictureInvalid(f"the image has more than {self._largest:,} bytes"))
+            elif not is_last:
+                return
+            elif self._is_first and self._in_scan:  # a single file may lack its last marker: the decoder decides
+                self._at = len(self._bytes)
+                yield from self._complete()
+            else:
+                yield from self._give_up(damaged("it ends too early"))
+
+    def _begins(self) -> bool:
+        """Skip to the next image, and return whether there is one."""
+        start = START.search(self._bytes)
+        if start is None:
+            del self._bytes[:-START_BYTES]
+            return False
+        is_png = start[0] == SIGNATURES[PNG]
+        del self._bytes[: start.start()]
+        self._at = START_BYTES if is_png else 2
+        return True
+
+    def _complete(self) -> Iterator[bytes]:
+        body, is_attached = bytes(self._bytes[: self._at]), self._attached > 0
+        self._attached = self._attached - 1 if is_attached else self._image_count - 1
+        self._is_first = False
+        self._drop(self._at)
+        if not is_attached:
+            yield body
+
+    def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
+        """Yield the error, unless the bytes only began like an image."""
+        was_image = self._has_size or self._has_header
+        self._drop(self._sure)
+        if was_image:
+            yield error
+
+    def _jpeg(self) -> bool:
+        """Follow the segments, and return whether the last one has arrived. Their lengths lead past the thumbnail in EXIF."""
+        data = self._bytes
+        while True:
+            if self._in_scan:
+                found = MARKER_IN_SCAN.search(data, self._at)
+                if found is None:
+                    self._at = max(self._at, len(data) - 1)
+                    return False
+                self._at, self._in_scan = found.start(), False
+                self._sure = self._at
+            at = self._at
+            if len(data) < at + 2:
+                return False
+            marker = data[at + 1]
+            if data[at] != 0xFF or not marker:
+                self._strays += 1
+                if self._strays > STRAY_BYTES:
+                    raise TornError
+                self._at += 1 + (data[at] == 0xFF)
+                continue
+            if marker == 0xFF:  # padding
+                self._at += 1
+                continue
+            self._sure, self._strays = at, 0
+            if marker == END_OF_IMAGE and self._has_size:
+                self._at += 2
+                return True
+            if marker in STANDALONE:
+                raise TornError
+            end = at + 2 + int.from_bytes(data[at + 2 : at + 4])
+            self._has_header = self._has_header or HEADER.match(data, at) is not None
+            if len(data) < max(end, at + 4):
+                return False
+            if several := IMAGES_IN_FILE.match(data, at, end):
+                self._image_count = ord(several[1] or several[2])
+            self._has_size = self._has_size or marker in START_OF_FRAME
+            self._at, self._in_scan = end, marker == START_OF_SCAN
+
+    def _png(self) -> bool:
+        """Follow the chunks, and return whether the last one has arrived."""
+        data = self._bytes
+        while len(data) >= (at := self._at) + 8:
+            name, end = data[at + 4 : at + 8], at + 12 + int.from_bytes(data[at : at + 4])
+            if not name.isalpha() or end > self._largest:
+                raise TornError
+            self._has_size = True
+            if len(data) < end:
+                break
+            self._at = end
+            if name == b"IEND":
+                return True
+        return False

@@ -1,0 +1,115 @@
+"""A file to which lines or samples are appended."""
+
+import hashlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import BinaryIO, Final
+
+from edgetrain.clients.device.answered import Progress
+from edgetrain.clients.device.feeds import PIECE_BYTES
+from edgetrain.clients.device.inputs import Input, Notice
+from edgetrain.clients.device.lines import Lines
+from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.models.inference.predictor import Predictor
+
+JSON_LINES_ENDINGS: Final = frozenset({".jsonl", ".ndjson"})
+#: Bytes at the beginning and at the end of what was read, by which a file that has grown is told from one that was written again.
+KNOWN_BYTES: Final = 4096
+HEADER_BYTES: Final = 1024
+
+
+class GrowingFile:
+    """One such file. If it is written again, it is read from its beginning."""
+
+    def __init__(
+        self,
+        path: Path,
+        origin: InputOrigin,
+        predictor: Predictor,
+        before: Progress | None,
+        record: Callable[[Progress], None],
+    ) -> None:
+        """`before` is the progress of an earlier start, and `record` receives that of this one."""
+        self._path, self._origin, self._before, self._record = path, origin, before, record
+        self._is_binary = follows_bytes(predictor) and path.suffix.lower() not in JSON_LINES_ENDINGS
+        self._begin()
+
+    def _begin(self) -> None:
+        is_json = self._path.suffix.lower() in JSON_LINES_ENDINGS
+        self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
+        self._offset, self._head, self._tail = 0, b"", b""
+        self._has_grown = self._has_told = False
+
+    @property
+    def progress(self) -> Progress:
+        """Return how far the file has been read."""
+        return Progress(0, 0, self._offset, hashlib.sha256(self._drop_header(self._head) + self._tail).hexdigest()[:32])
+
+    @property
+    def is_waiting(self) -> bool:
+        """Return whether its last row or window has no answer yet."""
+        return self._reader.waiting is not None or self._reader.cutting.is_waiting
+
+    @property
+    def lacks_windows(self) -> bool:
+        """Return whether it is a recording that has given no window."""
+        return self._reader.cutting.lacks_windows
+
+    def read(self, predictor: Predictor, *, is_last: bool) -> Iterator[Input]:
+        """See `Source`. A last line without a line end waits, unless `is_last`."""
+        with self._path.open("rb") as file:
+            if self._before is not None:
+                self._continue(predictor, file, self._before)
+            head = self._drop_header(file.read(min(self._offset, KNOWN_BYTES)))
+            file.seek(self._offset - len(self._tail))
+            if (head, file.read(len(self._tail))) != (self._drop_header(self._head), self._tail):
+                self._begin()
+                file.seek(0)
+            was_read = self._offset > 0
+            while piece := self._take(file, PIECE_BYTES):
+                self._has_grown = self._has_grown or was_read
+                yield from self._reader.read(predictor, piece)
+                self._record(self.progress)
+        if is_last:
+            yield from self._reader.read(predictor, b"", is_last=True)
+
+    def settle(self, predictor: Predictor, *, is_quiet: bool) -> Iterator[Input]:
+        """Answer the waiting row of a file that came whole and `is_quiet`; otherwise say once that it waits.
+
+        A file that was seen growing may have a writer that has paused in the middle of a number.
+        """
+        if self._reader.waiting is None:  # only the last windows wait
+            if is_quiet:
+                yield from self._reader.flush(predictor)
+                if self.lacks_windows and not self._has_grown:
+                    yield Notice(f"{self._origin.where} has no whole window yet")
+            return
+        where = f"{self._origin.where}, line {self._reader.waiting}"
+        if is_quiet and not self._has_grown:
+            yield Notice(f"{where} has no line end, and is taken as complete because the file no longer changes")
+            yield from self._reader.flush(predictor)
+        elif not self._has_told:
+            self._has_told = True
+            yield Notice(f"{where} is not complete: it is answered when it gets its line end")
+
+    def _continue(self, predictor: Predictor, file: BinaryIO, before: Progress) -> None:
+        """Pass over what an earlier start has answered, if the file still begins with it."""
+        while piece := self._take(file, min(PIECE_BYTES, max(before.offset - self._offset, 0))):
+            self._reader.skip(predictor, piece)
+        if self.progress.digest != before.digest:
+            self._begin()
+        elif before.size:
+            self._reader.count_rest_as_answered(predictor)
+        self._before = None
+        file.seek(0)
+
+    def _drop_header(self, head: bytes) -> bytes:
+        """Return a file's first bytes without those into which a recorder writes the length when it ends."""
+        return head[HEADER_BYTES:] if self._is_binary else head
+
+    def _take(self, file: BinaryIO, count: int) -> bytes:
+        piece = file.read(count)
+        self._offset += len(piece)
+        self._head, self._tail = (self._head + piece)[:KNOWN_BYTES], (self._tail + piece)[-KNOWN_BYTES:]
+        return piece

@@ -1,0 +1,88 @@
+"""Watch what keeps a device from its job: input that gets no answer, and a disk that takes no files."""
+
+import errno
+import threading
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from pydantic import ValidationError
+
+from edgetrain import limits
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.clients.device.refusals import Refusal
+from edgetrain.contracts.devices import DeviceProblem, RefusalCause, RefusedInput
+from edgetrain.federated.fleet.health import is_serious
+
+FULL_DISK: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+#: More than a file system stores in a file's own entry.
+PROBE_BYTES: Final = 8 * limits.KIB
+
+
+def classify_disk_error(error: OSError) -> DeviceProblem:
+    """Return what a device reports after a write has failed."""
+    return "disk_full" if error.errno in FULL_DISK else "disk_unwritable"
+
+
+class HealthMonitor:
+    """The health of one task, whose `folder` keeps serious refusals over a restart. One thread may count while another asks."""
+
+    def __init__(self, folder: Path, disk: Disk) -> None:
+        self._file, self._probe, self._disk = folder / "refused.json", folder / "probe", disk
+        self._lock = threading.Lock()
+        self._version, self._answered = 0, 0
+        self._causes: Counter[tuple[RefusalCause, tuple[str, ...]]] = Counter()
+        #: Whether any input was refused since the program's start.
+        self.has_refused = False
+        self._stored: RefusedInput | None = None
+        with suppress(OSError, ValidationError):  # without the file, the next input shows the health
+            self._stored = RefusedInput.model_validate_json(self._file.read_bytes())
+        self._latest = self._stored
+
+    def count(self, version: int, answered: int = 0, refusal: Refusal | None = None) -> None:
+        """Count inputs that a version has answered, or one that it has refused."""
+        with self._lock:
+            if version != self._version:
+                self._version, self._answered, self._causes = version, 0, Counter()
+            self._answered += answered
+            if refusal is not None:
+                self._causes[refusal.cause, refusal.columns] += 1
+                self.has_refused = True
+
+    def sum_up(self, version: int | None) -> RefusedInput | None:
+        """Return what the running `version` has refused since the last call. Without new input, the last result holds."""
+        with self._lock:
+            if count := self._causes.total():
+                (cause, columns), _ = self._causes.most_common(1)[0]
+                self._latest = RefusedInput(
+                    version=self._version, count=count, total=count + self._answered, cause=cause, columns=columns
+                )
+            elif self._answered:
+                self._latest = None
+            if self._latest is not None and self._latest.version != version:
+                self._latest = None
+            self._answered, self._causes = 0, Counter()
+            self._store(self._latest if self._latest is not None and is_serious(self._latest) else None)
+            return self._latest
+
+    def probe_disk(self) -> DeviceProblem | None:
+        """Return why no file can be written, if so. The probe is removed without a sync, to spare flash memory."""
+        try:
+            try:
+                with self._probe.open("wb") as file:
+                    self._disk.write(file, bytes(PROBE_BYTES))
+            finally:
+                self._probe.unlink(missing_ok=True)
+        except OSError as error:
+            return classify_disk_error(error)
+        return None
+
+    def _store(self, refused: RefusedInput | None) -> None:
+        if refused != self._stored:
+            with suppress(OSError):  # `probe_disk` reports it, and the next call tries again
+                if refused is None:
+                    self._disk.remove(self._file)
+                else:
+                    replace_file(self._disk, self._file, refused.model_dump_json().encode())
+                self._stored = refused

@@ -1,0 +1,94 @@
+"""Store a device's identity: its private key, which never leaves the device, and its enrolment."""
+
+import os
+from pathlib import Path
+from typing import Final
+from urllib.parse import urlsplit
+
+from pydantic import ValidationError
+
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.p256 import PrivateKey, PublicKey, new_key, private_pem, read_private, read_public
+from edgetrain.contracts import Enrolment
+from edgetrain.errors import DeviceNotEnrolled, KeyInvalid, UsageError
+
+KEY_FILE: Final = "key.pem"
+IDENTITY_FILE: Final = "device.json"
+#: Hosts for which HTTP without TLS is allowed: this machine.
+HERE: Final = ("localhost", "127.0.0.1", "::1")
+
+
+class Identity(Enrolment):
+    """`device.json`: the enrolment, and the API's URL."""
+
+    api: str
+
+    @property
+    def publisher(self) -> PublicKey:
+        """Return the key that must have signed models and roll-outs."""
+        return read_public(self.publisher_key)
+
+
+def is_on_this_machine(url: str) -> bool:
+    """Return whether a URL is that of an embedded cloud."""
+    host = urlsplit(url).hostname or ""
+    return host in HERE or host.endswith(".localhost")
+
+
+def check_api_url(url: str) -> str:
+    """Return the API's URL without a trailing slash.
+
+    Raises:
+        UsageError: it is not a valid URL, or is not encrypted.
+    """
+    parts = urlsplit(url)
+    host, local = parts.hostname or "", is_on_this_machine(url)
+    if not host or parts.query or parts.fragment or not (parts.scheme == "https" or (parts.scheme == "http" and local)):
+        raise UsageError(
+            f"the API's URL is {url!r}: expected ApiUrl from `edgetrain outputs`, which starts with https://"
+        )
+    return url.rstrip("/")
+
+
+def device_key(folder: Path, disk: Disk) -> PrivateKey:
+    """Return the key in this folder, readable only by its owner; create it if it is missing.
+
+    Raises:
+        UsageError: the folder cannot be written.
+        KeyInvalid: the file is damaged.
+    """
+    file = folder / KEY_FILE
+    if not file.exists():
+        try:
+            folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        except OSError as error:
+            raise UsageError(
+                f"{folder} is not writable ({error.strerror}): choose another folder with --folder"
+            ) from error
+        before = os.umask(0o077)
+        try:
+            replace_file(disk, file, private_pem(new_key()))
+        finally:
+            os.umask(before)
+    return read_private(file.read_bytes())
+
+
+def write_identity(folder: Path, identity: Identity, disk: Disk) -> None:
+    """Store the device's identity."""
+    replace_file(disk, folder / IDENTITY_FILE, identity.model_dump_json(indent=2).encode())
+
+
+def read_identity(folder: Path) -> tuple[Identity, PrivateKey]:
+    """Return the device's identity and its key.
+
+    Raises:
+        DeviceNotEnrolled: the folder has no identity, or a damaged one.
+    """
+    how = "enrol it with `edgetrain device enrol --api URL --code CODE`"
+    try:
+        identity = Identity.model_validate_json((folder / IDENTITY_FILE).read_bytes())
+        return identity, read_private((folder / KEY_FILE).read_bytes())
+    except OSError as error:
+        raise DeviceNotEnrolled(f"{folder} has no enrolled device: {how}") from error
+    except (ValidationError, KeyInvalid) as error:
+        raise DeviceNotEnrolled(f"the device's identity in {folder} is damaged: {how} in a new folder") from error

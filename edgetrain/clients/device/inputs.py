@@ -1,0 +1,105 @@
+"""What a source of a device's input is, and what it yields."""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import Final, Literal, Self
+
+from edgetrain.common.array_types import Array
+from edgetrain.errors import InputInvalid
+from edgetrain.inputs.examples import Span
+from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.predictor import Predictor
+
+STANDARD_INPUT: Final = "-"
+#: Seconds between two looks at a folder without new files, and the longest that a source waits for input.
+LOOK_SECONDS: Final = 1.0
+Place = int | Span
+
+
+@dataclass(frozen=True)
+class InputImage:
+    """An image's name for display, and its file.
+
+    One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival, and is decoded.
+    """
+
+    name: str
+    image: TrustedImage
+    frame: int | None = None
+    time: float | None = None
+
+
+@dataclass(frozen=True)
+class Instances:
+    """Instances of a file, with the number of each one's line (from 1) or row (from 0). Windows also have `spans`."""
+
+    file: str
+    unit: Literal["line", "row"]
+    numbers: tuple[int, ...]
+    inputs: Table | Array | list[bytes]
+    spans: tuple[Span, ...] = ()
+
+    @property
+    def places(self) -> tuple[Place, ...]:
+        """Where each one is in its file, whichever version has read it."""
+        return self.spans or self.numbers
+
+    def part(self, begin: int, end: int) -> Self:
+        """Return some of them."""
+        inputs, rows = self.inputs, slice(begin, end)
+        return replace(
+            self,
+            spans=self.spans[rows],
+            numbers=self.numbers[rows],
+            inputs=inputs.rows(rows) if isinstance(inputs, Table) else inputs[rows],
+        )
+
+
+@dataclass(frozen=True)
+class Notice:
+    """A message about input that is left out on purpose, or that waits."""
+
+    text: str
+
+
+Part = InputImage | Instances | Notice | InputInvalid
+
+
+class Chunk:
+    """A piece of one file that each version reads in its own way. Its source continues as it was read last, which gave its `parts`."""
+
+    def __init__(self, read: Callable[[Predictor], Iterable[Part]], predictor: Predictor) -> None:
+        self._read, self._predictor, self.parts = read, predictor, read(predictor)
+
+    def read_parts(self, predictor: Predictor) -> Iterable[Part]:
+        """Return the parts as this version reads them."""
+        if predictor is not self._predictor:
+            self._predictor, self.parts = predictor, self._read(predictor)
+        return self.parts
+
+
+Input = InputImage | Chunk | Notice | InputInvalid
+
+
+class Source:
+    """A source of input. `pause` is the seconds between two calls of `read`. One that `is_live` skips input by design."""
+
+    pause = 0.0
+    is_live = False
+    #: Whether it ends without waiting for anything, as a file does.
+    ends_by_itself = False
+    has_ended = False
+
+    def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
+        """Yield what is new since the last call, and an error for each part that cannot be read. `is_last`: no call follows.
+
+        A part counts as answered when the caller asks for the next one.
+
+        Raises:
+            UsageError: the source has video that a device does not decode.
+        """
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """Stop what the source does in the background."""

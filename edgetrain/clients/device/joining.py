@@ -1,0 +1,136 @@
+"""Take part in a federation as a device: ask for work, do it, and ask again after the pause that the API requests."""
+
+import math
+import time
+from collections.abc import Callable, Collection
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.machine import Machine
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.training import Contribution, Trainer
+from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
+from edgetrain.federated.protocol.assignment import HIDDEN_EXAMPLES
+
+#: Seconds after the deadline of a run's last round in which its evaluation begins.
+EVALUATION_SECONDS: Final = 60
+#: Meanings of the API's header `X-Waits-For`.
+WAITS_FOR: Final = {
+    "power": "waiting for work: the battery of this machine is low",
+    "network": "waiting for work: this machine has a metered network connection",
+    "idle": "waiting for work: this machine is in use",
+    "upgrade": "the open round requires features that this version of Edgetrain lacks: upgrade it on this device",
+    "code": "the open round runs Python code that this device has not allowed: get its file from the operator, read it, and give it with "
+    "--allow-code",
+    "program": "the deployment has no training program for this task: check the name, or import the task's data",
+}
+
+
+class Participant:
+    """Takes part in the rounds of one task."""
+
+    def __init__(
+        self,
+        *,
+        api: DeviceApi,
+        data: DataFolder,
+        trainer: Trainer,
+        machine: Machine,
+        only_when: Collection[Condition],
+        tell: Callable[[Contribution], None],
+        say: Callable[[str], None],
+        pauses: Pauses,
+        every: float | None = None,
+        clock: Callable[[], float] = time.monotonic,
+        sleep: Callable[[float], None] = time.sleep,
+    ) -> None:
+        """`tell` receives the outcome of each round, `say` other messages for people. `every` is the owner's interval between runs."""
+        self._terms, self._api, self._data, self._trainer = trainer.terms, api, data, trainer
+        self._machine, self._only_when, self._clock = machine, only_when, clock
+        self._tell, self._say, self._pauses, self._sleep = tell, say, pauses, sleep
+        self._every, self._said = every, ""
+        #: A ticket whose work failed, and would fail again.
+        self._given_up = ""
+        self._is_spent = False
+        #: The rounds so far, and the time until which the ticket for the last run's evaluation may come.
+        self._rounds, self._awaited = 0, -math.inf
+
+    def once(self) -> None:
+        """Ask for work once, and do it if there is some.
+
+        Raises:
+            ApiUnavailable, ApiRefused, DeviceRefused: the API does not answer or refuses this device.
+        """
+        self._work(trains=True)
+
+    def run(self, rounds: int | None = None) -> None:
+        """Take part in `rounds` rounds, or without end, but not beyond the privacy limit. After a run's last round, measure its model.
+
+        While the API does not answer or refuses this device, the pauses grow.
+        """
+        last = math.inf if rounds is None else self._rounds + rounds
+        while not self._is_spent and (self._rounds < last or self._clock() < self._awaited):
+            try:
+                pause = self._work(trains=self._rounds < last)
+            except (ApiUnavailable, ApiRefused, DeviceRefused) as error:
+                self._say_once(str(error))
+                pause = self._pauses.after(answered=False)
+            if pause is not None:
+                self._sleep(pause)
+
+    def _work(self, *, trains: bool) -> float | None:
+        """Do the available work. Return the seconds to wait if there was none."""
+        self._data.refresh()
+        terms = self._terms
+        examples = min(terms.rules.declared_examples or len(self._data), limits.DEFAULT_MAX_EXAMPLES)
+        examples = HIDDEN_EXAMPLES if terms.policy.max_epsilon else examples
+        availability = self._machine.availability(examples)
+        lacking = self._machine.lacks(self._only_when, availability)
+        if lacking is not None:
+            self._say_once(f"training is paused: this machine is not {lacking}")
+            return self._pauses.follow_request(limits.DEVICE_POLL_SECONDS)
+        # Neither a policy nor a limit on epsilon allows for telling when the examples have changed.
+        is_open = terms.home is None and terms.policy.max_epsilon is None
+        answer = self._api.next_task(
+            terms.task,
+            availability,
+            terms.codes,
+            shares_metrics=terms.shares_metrics,
+            every=self._every,
+            data_changed_at=self._data.changed_at if is_open else None,
+        )
+        if answer.ticket is None:
+            self._say_once(
+                WAITS_FOR.get(
+                    answer.waits_for, f"waiting for work: no round of {terms.task} needs this device at the moment"
+                )
+            )
+            return self._pauses.follow_request(answer.seconds)
+        if answer.ticket.ticket == self._given_up:
+            return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
+        began, self._awaited = self._clock(), -math.inf
+        if not trains and not answer.ticket.is_evaluation:
+            self._trainer.hand_back(answer.ticket)
+            return None
+        done = self._trainer.take_part(answer.ticket)
+        self._rounds += not done.is_evaluation
+        if done.awaits_evaluation and done.state == "counted":
+            self._awaited = began + answer.ticket.seconds + EVALUATION_SECONDS
+        if done.state == "refused":
+            self._given_up = answer.ticket.ticket
+        self._tell(done)
+        for note in done.notes:
+            self._say(note)
+        if done.is_last:
+            self._is_spent = True
+            self._say("the privacy limit leaves no room for another round of this run: this device stops training")
+        return None
+
+    def _say_once(self, text: str) -> None:
+        """Show a message unless it was the last one: the same state may last for days."""
+        if text != self._said:
+            self._say(text)
+            self._said = text

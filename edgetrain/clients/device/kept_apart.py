@@ -1,0 +1,73 @@
+"""Keep the folder of `--keep` out of the training data: a model that learns from its own guesses only confirms its errors.
+
+Running and training may be separate processes that never run at the same time, so each leaves a note that the other reads.
+"""
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.errors import UsageError
+
+#: A file in a folder of `--keep` with the folder's own path. So it says nothing about a copy, or a folder that was moved.
+MARK: Final = ".edgetrain-keep"
+#: A file in a task's training folder on the device, with the path of its data.
+DATA_NOTE: Final = "data_folder"
+REASON: Final = "the model would learn from labels that nobody has corrected"
+
+
+def mark(kept: Path, disk: Disk) -> None:
+    """Mark a folder as one that receives uncorrected images.
+
+    Raises:
+        OSError: it cannot be written.
+    """
+    _note(kept / MARK, kept, disk)
+
+
+def require_outside_training(kept: Path, trainings: Path) -> None:
+    """Check a folder of `--keep` against the data on which the tasks in a device's folder `trainings` were last trained.
+
+    Raises:
+        UsageError: it is inside such data.
+    """
+    for note in trainings.glob(f"*/{DATA_NOTE}"):
+        if (data := _read_noted_path(note)) is not None and kept.resolve().is_relative_to(data):
+            raise UsageError(
+                f"--keep {kept} is inside {data}, on which this device trains task {note.parent.name}: {REASON}. Choose a folder "
+                "outside it"
+            )
+
+
+def claim_for_training(data: Path, training: Path, disk: Disk) -> None:
+    """Check that no folder of `--keep` is in `data`, and note `data` in the task's folder `training`.
+
+    Raises:
+        UsageError: there is such a folder.
+    """
+    seen = set[Path]()
+    for name, folders, files in os.walk(data, followlinks=True):
+        if (folder := Path(name).resolve()) in seen:  # links may form a circle
+            folders.clear()
+        seen.add(folder)
+        if MARK in files and _read_noted_path(folder / MARK) == folder:
+            raise UsageError(
+                f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. Move the corrected "
+                f"files to a separate folder, and train on that; if nothing is kept there any more, delete {folder / MARK}"
+            )
+    with suppress(OSError):  # on a full disk the mark still protects the next start
+        _note(training / DATA_NOTE, data, disk)
+
+
+def _note(file: Path, folder: Path, disk: Disk) -> None:
+    if _read_noted_path(file) != folder.resolve():
+        replace_file(disk, file, os.fsencode(folder.resolve()))
+
+
+def _read_noted_path(file: Path) -> Path | None:
+    try:
+        return Path(os.fsdecode(file.read_bytes()))
+    except FileNotFoundError:
+        return None

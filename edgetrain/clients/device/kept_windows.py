@@ -1,0 +1,45 @@
+"""Choose which doubtful windows of a recording are kept: none close to the previous one, and none twice."""
+
+import hashlib
+import math
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.following import Follower
+
+#: The most recordings whose latest chosen window is remembered.
+MAX_RECORDINGS: Final = 1_000
+
+
+class KeptWindows:
+    """Remembers the latest kept windows in `file`, so that a recording that is read again adds nothing."""
+
+    def __init__(self, file: Path, disk: Disk) -> None:
+        self._file, self._disk = file, disk
+        self._digests = file.read_bytes().split() if file.exists() else []
+        self._latest: dict[str, int] = {}
+
+    def choose(self, follower: Follower, recording: str, number: int, x: Array) -> bool:
+        """Return whether to keep the window with this number. Distances are in the recording's own time, however fast it is read."""
+        distance = math.ceil(max(limits.DEVICE_KEEP_SECONDS, follower.window_seconds) / follower.hop_seconds)
+        if recording in self._latest and 0 < number - self._latest[recording] < distance:
+            return False
+        self._latest.pop(recording, None)
+        self._latest[recording] = number
+        if len(self._latest) > MAX_RECORDINGS:
+            del self._latest[next(iter(self._latest))]
+        return _hash_window(x) not in self._digests
+
+    def add(self, x: Array) -> None:
+        """Remember a window that was kept."""
+        self._digests = [*self._digests, _hash_window(x)][-limits.DEVICE_KEEP_SCENES :]
+        with suppress(OSError):  # the device's health shows a full disk, and the next call writes all again
+            replace_file(self._disk, self._file, b"\n".join(self._digests))
+
+
+def _hash_window(x: Array) -> bytes:
+    return hashlib.sha256(x.tobytes()).hexdigest()[:12].encode()

@@ -1,0 +1,226 @@
+"""Let a device's spent privacy follow it from one audit log to the next, and begin with the `privacy.json` of earlier versions.
+
+Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names the last one, and
+has a copy of the device's totals, so that no move or deletion of a policy's folder renews a budget.
+"""
+
+import hashlib
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+from pydantic import Field, ValidationError
+
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.clients.device.terms import Terms
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.shared.ledger import Ledger
+from edgetrain.clients.shared.trusted_noise import compute_update_cost, hash_keeper_run
+from edgetrain.common.locks import locked
+from edgetrain.contracts import (
+    AuditRecord,
+    Contract,
+    RoundTerms,
+    Sha256,
+    SiteOrder,
+    SiteOutput,
+    SitePolicy,
+    Spent,
+    TaskSpec,
+)
+from edgetrain.errors import DataInvalid, DeviceLedgerUnusable
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
+from edgetrain.storage.folder import DurableFolder
+
+EARLIER_FILE, PLACE_FILE, LOCK_FILE = "privacy.json", "ledger.json", "privacy.lock"
+REMEDY: Final = "restore it, or remove {} and lower the limit by the epsilon that was printed last"
+Stored = TypeVar("Stored", bound=Contract)
+
+
+class _Release(Contract):
+    """An update in `privacy.json`. `keeper_sum` is NONCE/RUN/ROUND."""
+
+    task: str
+    run_id: str
+    round: int
+    ticket: str
+    update_sha256: Sha256
+    cost: float = Field(gt=0)
+    keeper_sum: str | None
+
+
+class _Releases(Contract):
+    releases: tuple[_Release, ...]
+    sha256: Sha256
+
+
+class _Place(Contract):
+    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it; None is the device's own.
+
+    `spent` has the part as of that log's last record, or of the one before after a crash. Earlier versions did not write it.
+    """
+
+    name: str
+    home: str | None
+    spent: Spent | None = None
+
+
+def has_spent(folder: Path) -> bool:
+    """Return whether the device in this folder was ever charged."""
+    return (folder / EARLIER_FILE).exists() or (folder / PLACE_FILE).exists()
+
+
+class DeviceLedger(Ledger):
+    """The ledger of a device with a privacy budget. All tasks of the device share it, whichever logs they write."""
+
+    def __init__(self, folder: Path, terms: Terms) -> None:
+        super().__init__(DurableFolder(terms.home or folder))
+        self._folder, self._terms, self.checks_programs = folder, terms, terms.home is not None
+        self._home = None if terms.home is None else str(terms.home.resolve())
+        self._name = secrets.token_hex(8)
+
+    def spent(self) -> Spent:
+        """Return the totals, with what the log lacks so far."""
+        return self._add_earlier_spending(self._place(), self.log.spent())
+
+    def adopt_log(self) -> None:
+        """Count the log's steps of DP-SGD as this device's at once, also if it gets no work. Earlier versions charged them only there."""
+        if self.log.spent().example_steps:
+            with self._lock():
+                self._carry_over(self._terms.policy.sha256)
+
+    def _append(self, record: AuditRecord, charge: Callable[[Spent], Spent]) -> AuditRecord:
+        """Charge a record. The log first takes over the balance, so that a crash at any step loses nothing."""
+        with self._lock():
+            self._carry_over(record.policy)
+            stored = super()._append(record, charge)
+            self._save_place()
+            return stored
+
+    def _lock(self) -> AbstractContextManager[None]:
+        (lock := self._folder / LOCK_FILE).touch()
+        return locked(lock)
+
+    def _carry_over(self, policy_sha256: str) -> None:
+        """Record in this log what it lacks of the device's totals, and make it the device's last one."""
+        if self.spent() != self.log.spent():
+            record = AuditRecord(event="opened", policy=policy_sha256, reason="with what this device has spent before")
+            self.log.append(record, partial(self._add_earlier_spending, self._place()))
+        self._save_place()
+
+    def _save_place(self) -> None:
+        spent, name = self.log.spent(), self._name
+        own = Spent().including(name, spent.parts[name], spent.sums.items())
+        place = _Place(name=name, home=self._home, spent=own.including_steps(name, spent.example_parts.get(name, ())))
+        if place != self._place():
+            replace_file(Disk(), self._folder / PLACE_FILE, place.model_dump_json().encode())
+
+    def summary(self) -> str:
+        """Return a sentence about what is spent."""
+        spent, policy, amounts = self.spent(), self._terms.policy, []
+        if policy.max_epsilon is not None:
+            updates = len(self._earlier) + spent.parts[self._name][1]
+            amounts.append(
+                f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta {policy.delta:g}, "
+                f"in {updates} update{'' if updates == 1 else 's'}"
+            )
+        if policy.max_example_epsilon is not None:
+            epsilon = compute_rdp_epsilon(spent.example_steps, policy.delta)
+            amounts.append(f"epsilon {epsilon:.3g} of {policy.max_example_epsilon:g} for each example")
+        return f"this device has spent {', and '.join(amounts)}"
+
+    def is_spent_for(self, terms: RoundTerms, spec: TaskSpec) -> bool:
+        """Return whether only the earlier updates leave no room in `max_epsilon` for one with these terms."""
+        if self._terms.policy.max_epsilon is None:
+            return False
+        cost, policy = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters), self._terms.policy
+        alone, total = (compute_gaussian_epsilon(cost + before, policy.delta) for before in (0, self.spent().cost))
+        return alone <= (policy.max_epsilon or 0) < total
+
+    def _charge(
+        self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
+    ) -> Spent:
+        charged = super()._charge(policy, order, spec, output, spent)
+        cost, updates = spent.parts[self._name]
+        part = cost + (charged.cost - spent.cost), updates + (charged.cost > spent.cost)
+        return charged.model_copy(update={"parts": {**spent.parts, self._name: part}}).assigning_steps(self._name)
+
+    def _add_earlier_spending(self, place: _Place | None, spent: Spent) -> Spent:
+        """Return this log's totals with the updates that are only in `privacy.json` or in the device's last log."""
+        if earlier := self._earlier:
+            sums = [one.keeper_sum.rsplit("/", 2) for one in earlier if one.keeper_sum]
+            rounds = [(hash_keeper_run(nonce, run), int(number)) for nonce, run, number in sums]
+            spent = spent.including(earlier[0].update_sha256[:16], self._only_earlier, rounds)
+        if place is None:
+            return spent.including(self._name, (0.0, 0), ()).assigning_steps(self._name)
+        home = self._folder if place.home is None else Path(place.home)
+        last = spent if place.home == self._home or not home.is_dir() else AuditLog(DurableFolder(home)).spent()
+        copies = [last] if home.is_dir() and place.name in last.parts else []
+        copies += [] if place.spent is None else [place.spent]
+        if not copies:
+            raise DeviceLedgerUnusable(
+                f"the audit log in {home}, in which this device was charged last, is missing: "
+                f"{REMEDY.format(self._folder / PLACE_FILE)} (the limit can stay if the log has only moved with its policy)"
+            )
+        for copy in copies:
+            spent = spent.including(place.name, copy.parts[place.name], copy.sums.items())
+            spent = spent.including_steps(place.name, copy.example_parts.get(place.name, ()))
+        return spent.assigning_steps(place.name)
+
+    def _place(self) -> _Place | None:
+        place = self._read(PLACE_FILE, _Place)
+        self._name = self._name if place is None else place.name
+        return place
+
+    @cached_property
+    def _earlier(self) -> tuple[_Release, ...]:
+        stored = self._read(EARLIER_FILE, _Releases)
+        if stored is None:
+            return ()
+        if (
+            stored.sha256
+            != hashlib.sha256("".join(one.model_dump_json() for one in stored.releases).encode()).hexdigest()
+        ):
+            raise self._make_damage_error(EARLIER_FILE)
+        return stored.releases
+
+    @cached_property
+    def _only_earlier(self) -> tuple[float, int]:
+        """Return the cost and the number of the updates in `privacy.json` that this log lacks. Earlier versions charged both."""
+        logged = {one.output.update.sha256 for one in self.log.records() if one.output and one.output.update}
+        costs = [one.cost for one in self._earlier if one.update_sha256 not in logged]
+        return sum(costs), len(costs)
+
+    def _read(self, name: str, kind: type[Stored]) -> Stored | None:
+        try:
+            return kind.model_validate_json((self._folder / name).read_bytes())
+        except FileNotFoundError:
+            return None
+        except ValidationError as error:
+            raise self._make_damage_error(name) from error
+
+    def _make_damage_error(self, name: str) -> DeviceLedgerUnusable:
+        return DeviceLedgerUnusable(
+            f"{self._folder / name} is damaged, so this device does not know what it has spent: {REMEDY.format('it')}"
+        )
+
+
+@contextmanager
+def usable(home: Path) -> Iterator[None]:
+    """Turn the errors of the ledger in this folder into `DeviceLedgerUnusable`."""
+    try:
+        yield
+    except OSError as error:
+        raise DeviceLedgerUnusable(
+            f"the audit log in {home} cannot be read or written ({error.strerror}), so nothing was sent: expected a writable folder "
+            "with free space"
+        ) from error
+    except DataInvalid as error:
+        raise DeviceLedgerUnusable(
+            f"the audit log in {home} is damaged, so this device does not know what it has spent ({error}): "
+            f"{REMEDY.format(f'its folder audit and {PLACE_FILE},')}"
+        ) from error

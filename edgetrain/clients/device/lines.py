@@ -1,0 +1,223 @@
+"""Read text while it is being written: lines of JSON, or a table. Cells and rows are those that `edgetrain predict` finds."""
+
+import codecs
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from copy import copy, deepcopy
+from dataclasses import replace
+from itertools import chain, groupby
+from typing import Final, Literal
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.clients.device.inputs import Chunk, Input, Instances, Notice, Part
+from edgetrain.clients.device.recordings import Cutting, find_follower, find_form
+from edgetrain.clients.device.records import Line, Records
+from edgetrain.clients.device.refusals import Refusal, classify_unanswered
+from edgetrain.common.text.code_pages import decode_known
+from edgetrain.common.text.decoding import encoding_of
+from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.errors import DataFileInvalid, InputInvalid
+from edgetrain.inputs.encoders import EncodedInputs, Recordings
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.refusals import make_wrong_input_error
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.models.inference.reading import read_instances
+
+LINE_END: Final = re.compile(r"\r\n|\r|\n")
+#: What a byte that is not UTF-8 is decoded to.
+NOT_UTF8: Final = re.compile("[\udc80-\udcff]")
+#: Bytes that show a text's encoding.
+MARK_BYTES: Final = 4
+#: The most keys of a log in JSON Lines that are remembered.
+MAX_KEYS: Final = 4 * limits.MAX_LOG_CHANNELS
+
+
+def parse_instance(
+    predictor: Predictor, instance: object, reading: Reading, file: str, unit: Literal["line", "row"], number: int
+) -> Instances | InputInvalid:
+    """Read one instance of parsed JSON, or return what is wrong with it."""
+    try:
+        inputs = read_instances(predictor, [instance], where=file, first=number)
+    except InputInvalid as error:
+        message = str(error).replace(f"{file}, row ", f"{file}, {unit} ", 1)
+        header = instance if isinstance(instance, dict) else None
+        refusal = classify_unanswered(message, error, predictor.interface, header)
+        refusal.number = number
+        return refusal
+    if isinstance(inputs, Recordings | EncodedInputs):
+        return Refusal(f"{file}, {unit} {number} has a file in base64: expected the file itself", "wrong_kind")
+    if isinstance(inputs, Table):
+        return Instances(file, unit, (number,), reading.apply(replace(inputs, unit=unit)))
+    images = [one for one in inputs if isinstance(one, bytes)]
+    return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else images)
+
+
+class Lines:
+    """One text, which arrives in pieces. Only its header and its unfinished end are kept."""
+
+    #: No line keeps the next ones from being read.
+    has_failed = False
+
+    def __init__(self, origin: InputOrigin, *, is_json: bool | None = None) -> None:
+        """Without `is_json`, the first line shows the format."""
+        self._file, self._reading, self._is_json = origin.where, origin.reading or Reading(), is_json
+        self._records, self.cutting = Records(self._file, self._reading), Cutting(origin)
+        self._decoder: codecs.IncrementalDecoder | None = None
+        self._beginning, self._rest, self._number, self._after_return = b"", "", 0, False
+        #: Whether its first bytes show that it is Unicode.
+        self._is_marked = False
+        #: The last line, if it was answered before its line end.
+        self._early: str | None = None
+        #: A missing value for each key that the JSON lines of a log have had.
+        self._gaps: dict[str, object] = {}
+
+    @property
+    def waiting(self) -> int | None:
+        """Return the number of the first line that has arrived, but waits for its line end or for a closing quote."""
+        has_rest = self._rest.strip() and self._rest != self._early
+        return self._records.open_quote_line or (self._number + 1 if has_rest else None)
+
+    def read(self, predictor: Predictor, piece: bytes, *, is_last: bool = False) -> Iterator[Input]:
+        """Yield the instances in the lines that `piece` completes, and an error for each line that is not one."""
+        lines = self._complete(piece, is_last=is_last)
+        if lines and self._early is not None:
+            if lines[0][1] == self._early:
+                del lines[0]
+            else:
+                yield Notice(f"{self._file}, line {lines[0][0]} has grown since it was answered, and is answered again")
+            self._early = None
+        yield self._make_chunk(predictor, lines, is_last=is_last)
+
+    def flush(self, predictor: Predictor) -> Iterator[Input]:
+        """Yield what waits, as if the text had ended. If its last line grows nevertheless, it is answered again."""
+        lines = [] if self._rest == self._early else [(self._number + 1, self._rest)]
+        self._remember_rest()
+        yield self._make_chunk(predictor, lines, is_last=True)
+
+    def count_rest_as_answered(self, predictor: Predictor) -> None:
+        """Pass over what `flush` would yield, because it was answered before."""
+        list(self.flush(predictor))
+
+    def _remember_rest(self) -> None:
+        """Do not answer the unfinished last line when it gets its line end, unless it has grown."""
+        self._early = (
+            self._rest if self._rest.strip() and (self._is_json is not False or self._records.has_begun) else None
+        )
+
+    def skip(self, predictor: Predictor, piece: bytes) -> None:
+        """Pass over lines that were answered before. Only what shows the format and the ends of rows and windows is parsed."""
+        lines = self._complete(piece, is_last=False)
+        if not self._is_json or find_follower(predictor) is not None:
+            for _ in self._cut(predictor, lines, is_last=False):
+                continue
+
+    def _complete(self, piece: bytes, *, is_last: bool) -> list[Line]:
+        """Return the complete lines with their numbers."""
+        if self._decoder is None:
+            self._beginning += piece
+            if len(self._beginning) < MARK_BYTES and not is_last:
+                return []
+            encoding, mark = encoding_of(self._beginning)
+            self._decoder = codecs.getincrementaldecoder(encoding)(
+                "surrogateescape" if encoding == "utf-8" else "replace"
+            )
+            self._is_marked = bool(mark) or encoding != "utf-8"
+            piece, self._beginning = self._beginning[mark:], b""
+        decoded = self._decoder.decode(piece, is_last)
+        text = decoded.removeprefix("\n") if self._after_return else decoded
+        self._after_return = decoded.endswith("\r") if decoded else self._after_return
+        *lines, rest = LINE_END.split(text + "\n" if is_last else text)
+        if lines:
+            lines[0], self._rest = self._rest + lines[0], ""
+        self._rest = (self._rest + rest)[: limits.PREDICTION_BYTES + 1]
+        self._number += len(lines)
+        return [*enumerate(lines, self._number - len(lines) + 1)]
+
+    def _make_chunk(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Chunk:
+        records, cutting, is_json = self._records, self.cutting, self._is_json
+
+        def read(reader: Predictor) -> list[Part]:
+            self._records, self.cutting, self._is_json = copy(records), deepcopy(cutting), is_json
+            return [*self._cut(reader, lines, is_last=is_last)]
+
+        return Chunk(read, predictor)
+
+    def _cut(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Part]:
+        """Yield the lines' instances, or their windows for a version that takes those."""
+        for part in self._parse(predictor, lines, is_last=is_last):
+            if isinstance(part, Instances) and isinstance(part.inputs, Table) and find_follower(predictor) is not None:
+                yield from self.cutting.cut(predictor, part.inputs)
+            else:
+                yield part
+        if is_last:
+            yield from self.cutting.flush(predictor)
+
+    def _parse(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Part]:
+        for number, line in lines:
+            if len(line) > limits.PREDICTION_BYTES:
+                yield InputInvalid(
+                    f"{self._file}, line {number} is too long: expected at most {limits.PREDICTION_BYTES:,} characters"
+                )
+        lines = [(number, line) for number, line in lines if len(line) <= limits.PREDICTION_BYTES]
+        try:
+            lines = self._in_code_page(predictor, lines)
+        except DataFileInvalid as error:
+            yield InputInvalid(f"{error}; lines {lines[0][0]} to {lines[-1][0]} are not answered")
+            return
+        first = next((line for _, line in lines if line.strip()), None)
+        form = find_form(predictor)
+        if self._is_json is None and first is not None:
+            self._is_json = form is None or first.lstrip().startswith(("{", "["))
+        if self._is_json and form is not None and find_follower(predictor) is not None:
+            yield from self._read_json_log(predictor, [(number, line) for number, line in lines if line.strip()])
+        elif self._is_json:
+            yield from (self._instance(predictor, number, line) for number, line in lines if line.strip())
+        elif form is not None:
+            yield from self._records.read(form, lines, is_last=is_last)
+        elif first is not None:
+            yield Refusal(f"{self._file}: {make_wrong_input_error(predictor.interface, 'a table')}", "wrong_kind")
+
+    def _read_json_log(self, predictor: Predictor, lines: list[Line]) -> Iterator[Part]:
+        """Yield consecutive objects as one table. A key that other lines have had is a missing value, because sensors may take turns."""
+        rows = dict[int, dict[str, object]]()
+        for number, line in lines:
+            with suppress(JsonInvalid):  # `_instance` names it
+                if isinstance(row := parse_json(line), dict):
+                    rows[number] = row
+        self._gaps = dict.fromkeys([*dict.fromkeys(chain(self._gaps, *rows.values()))][:MAX_KEYS])
+        for are_objects, group in groupby(lines, lambda line: line[0] in rows):
+            if are_objects:
+                yield from self._join_rows(predictor, [(number, self._gaps | rows[number]) for number, _ in group])
+            else:
+                yield from (self._instance(predictor, number, line) for number, line in group)
+
+    def _join_rows(self, predictor: Predictor, rows: Sequence[tuple[int, object]]) -> list[Part]:
+        """Return numbered objects as one table; or each alone if one is invalid, which is then named."""
+        numbers, objects = zip(*rows, strict=True)
+        with suppress(InputInvalid):
+            if isinstance(table := read_instances(predictor, objects, where=self._file), Table):
+                table = replace(table, lines=np.array(numbers), unit="line")
+                return [Instances(self._file, "line", numbers, self._reading.apply(table))]
+        return [parse_instance(predictor, row, self._reading, self._file, "line", number) for number, row in rows]
+
+    def _in_code_page(self, predictor: Predictor, lines: list[Line]) -> list[Line]:
+        """Decode lines again if they are not UTF-8, or if the user names their encoding."""
+        text = "\n".join(line for _, line in lines)
+        if not lines or self._is_marked or not (self._reading.encoding or NOT_UTF8.search(text)):
+            return lines
+        form = find_form(predictor)
+        reading = self._reading if form is None else form.adapt_reading(self._reading)
+        body = text.encode(errors="surrogateescape")
+        decoded, _ = decode_known(body, self._file, reading.encoding, (*reading.names, *reading.words))
+        return [(number, line) for (number, _), line in zip(lines, decoded.split("\n"), strict=False)]
+
+    def _instance(self, predictor: Predictor, number: int, line: str) -> Instances | InputInvalid:
+        try:
+            return parse_instance(predictor, parse_json(line), self._reading, self._file, "line", number)
+        except JsonInvalid as error:
+            return InputInvalid(f"{self._file}, line {number} is not JSON: {error}")

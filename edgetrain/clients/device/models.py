@@ -1,0 +1,360 @@
+"""Manage the versions of a task on this device: update them, test them before use, and fall back if one fails.
+
+The state on the disk (`edgetrain.clients.device.state`) decides what runs. It changes in one write, after the release that it names is
+complete and before the one that it no longer names is removed. So a version can run after an interruption at any moment.
+
+A return to a release that the state already names needs no write. On a full disk, removing the withdrawn release makes it last.
+"""
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from edgetrain import limits
+from edgetrain.clients.device.api import Told
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.doubts import Doubts
+from edgetrain.clients.device.files import Download
+from edgetrain.clients.device.offers import Offer, verify_offer, verify_offered_order
+from edgetrain.clients.device.releases import Releases
+from edgetrain.clients.device.state import State, StateFile, Trial
+from edgetrain.common.memory import usable_memory
+from edgetrain.common.p256 import PublicKey
+from edgetrain.contracts import GoldenTest, RolloutOrder, VersionFailure
+from edgetrain.errors import (
+    EdgetrainError,
+    InputInvalid,
+    ModelDiverged,
+    ReleaseRefused,
+    RolloutOutdated,
+    SelfTestFailed,
+)
+from edgetrain.inputs.encoders import Inputs
+from edgetrain.inputs.refusals import name_instances
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.predictor import Predictor
+
+CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while testing this version"
+
+
+#: Loads a release's folder and runs its manifest's test; raises `SelfTestFailed`.
+Load = Callable[[Path, GoldenTest | None], Predictor]
+
+
+@dataclass(frozen=True)
+class Running:
+    """The version that runs."""
+
+    version: int
+    release: str
+    predictor: Predictor
+    doubts: Doubts
+
+    def answer(self, inputs: Inputs) -> tuple[int, Answers, tuple[Detection, ...]]:
+        """Return the version, its answers, and the doubtful detections in the first image.
+
+        Raises:
+            InputInvalid: an instance is invalid.
+            ModelDiverged: the model failed; its cause is the model's own error.
+        """
+        try:
+            return self.version, *self.doubts.answer(self.predictor, inputs)
+        except InputInvalid:
+            raise
+        except (EdgetrainError, RuntimeError, ValueError, MemoryError) as error:
+            raise ModelDiverged(f"version {self.version} failed: {error}") from error
+
+
+class Models:
+    """The versions of one task. One thread may update them while another asks for predictions."""
+
+    def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load, disk: Disk) -> None:
+        """Start the version that ran last, or the previous one if that is damaged or fails. Only this task may use `folder`."""
+        self._task, self._publisher, self._load = task, publisher, load
+        self._lock = threading.RLock()
+        self._releases = Releases(folder / "versions", disk)
+        self._file = StateFile(folder, disk)
+        self._errors = self._proofs = 0
+        self.running: Running | None = None
+        #: The fallback by its release, once it was needed for a comparison; None if it cannot be loaded.
+        self._compared: dict[str, Running | None] = {}
+        self._start()
+
+    @property
+    def state(self) -> State:
+        """Return the stored state."""
+        return self._file.state
+
+    # --- updating
+
+    def update(self, assigned: Told, download: Download) -> str | None:
+        """Follow the API's answer; return a message if something changed.
+
+        Raises:
+            ReleaseRefused: the order is not signed by the publisher, or is out of date; nothing changes.
+            ApiUnavailable: a download failed; try again later.
+            OSError: the disk is full or broken. The running version continues.
+        """
+        self._remember()  # what a full disk did not take earlier
+        if assigned.model is None:
+            return None
+        seen = self.state.sequence, self.state.order_sha256
+        order = verify_offered_order(assigned.model, self._task, self._publisher, seen)
+        followed = {
+            "sequence": order.body.sequence,
+            "order_sha256": order.sha256,
+            "etag": assigned.etag,
+            "testing": None,
+        }
+        try:
+            offer = verify_offer(assigned.model, order, self._publisher, usable_memory())
+            return self._install(order.body, followed, offer, download)
+        except RolloutOutdated:
+            raise
+        except ReleaseRefused as error:
+            version = assigned.model.version
+            failure = self._describe_failure(version, order.body.sequence, str(error))
+            self._remember(**followed, failure=failure)
+            self._sweep()
+            return f"rejected version {version}: {error}"
+
+    def _install(self, order: RolloutOrder, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
+        version, running = offer.manifest.version, self.running
+        if running is not None and running.release == offer.release and self._releases.lacks_reference(offer.release):
+            self._releases.fetch(offer, download)
+            with self._lock:
+                if self.running is running:
+                    self._load_or_fall_back(offer.release)
+        with self._lock:
+            if self.running is not None and self.running.release == offer.release:
+                self._remember(**followed)
+                self._sweep()
+                return None
+        self._refuse_lost_version(order, offer)
+        change = self._remember if offer.release == self.state.fallback else self._change
+        self._releases.fetch(offer, download)
+        self._compared = {}  # at most two models are in memory
+        predictor = self._load_and_test(offer.release, offer.manifest.golden, change)
+        with self._lock:
+            change(
+                **followed,
+                running=offer.release,
+                fallback=self._choose_fallback(order, offer),
+                trial=Trial(release=offer.release, starts=1),
+                failure=None,
+            )
+            if not self._file.is_stored:
+                self._remember(fallback=None)  # or a restart would run it
+            self._run(Running(version, offer.release, predictor, Doubts.read(offer.manifest)))
+        self._sweep()
+        self._remember()  # that may have made room
+        return f"version {version} runs"
+
+    def _refuse_lost_version(self, order: RolloutOrder, offer: Offer) -> None:
+        """After a restore, two signed manifests may have one number. Without a new order, the older never replaces the newer."""
+        running = self.running
+        if running is not None and (running.version, self.state.sequence) == (offer.manifest.version, order.sequence):
+            own = self._releases.manifest(running.release)
+            if own is not None and offer.manifest.created_at < own.created_at:
+                raise RolloutOutdated(f"this device runs a newer version {own.version}: the offer may be a replay")
+
+    def _choose_fallback(self, order: RolloutOrder, offer: Offer) -> str | None:
+        """Return the release to keep besides the offered one: what a rollback would need, but never what one has withdrawn."""
+        before, kept, version = self.running, self.state.fallback, offer.manifest.version
+        if before is None:
+            return None
+        if version == order.version and order.previous is not None:
+            is_needed = kept is not None and _parse_version(kept) == order.previous != before.version
+            return kept if is_needed else before.release
+        return before.release if before.version <= version and offer.release != kept else None
+
+    def _load_and_test(self, release: str, golden: GoldenTest | None, change: Callable[..., None]) -> Predictor:
+        """Load and test the model. If the program ends during the test, the test is repeated a few times."""
+        testing = self.state.testing
+        starts = testing.starts + 1 if testing is not None and testing.release == release else 1
+        if starts > limits.DEVICE_TRIAL_STARTS:
+            raise SelfTestFailed(CRASHED)
+        change(testing=Trial(release=release, starts=starts))
+        return self._load(self._releases.path(release), golden)
+
+    def _sweep(self, *, keeps_download: bool = False) -> None:
+        with self._lock:
+            state = self.state
+            tested = None if state.testing is None else state.testing.release
+            self._releases.sweep([state.running, state.fallback, tested], keeps_download=keeps_download)
+
+    # --- predictions
+
+    def predict(
+        self, inputs: Inputs, cut_for: Running | None = None
+    ) -> tuple[int, Answers, tuple[Detection, ...]] | None:
+        """Return the running version, its answers, and the doubtful detections in the first image; None if no version runs.
+
+        Windows are answered by the version that they were `cut_for`, even if another one has just replaced it.
+
+        Raises:
+            InputInvalid: an instance is invalid. Only `fall_back_if` counts that against the version.
+            ModelDiverged: the model failed. After repeated failures on single instances the previous version takes over.
+        """
+        running = cut_for or self.running
+        if running is None:
+            return None
+        try:
+            answer = running.answer(inputs)
+        except ModelDiverged as failure:
+            error = failure.__cause__
+            if len(inputs) == 1 and (isinstance(error, MemoryError) or not self._fails_fallback_too(inputs)):
+                # The reason is sent to the API, and the messages of other models may describe their input.
+                self._record_error(running, type(error).__name__ if running.predictor.detector is None else str(error))
+            raise
+        self._record_success(running, len(inputs))
+        return answer
+
+    def close(self) -> None:
+        """Record a regular end of the program, so that it does not count against a version on trial."""
+        with self._lock:
+            trial = self.state.trial
+            if trial is not None and trial.starts:
+                self._remember(trial=trial.model_copy(update={"starts": 0}))
+
+    def _record_success(self, running: Running, instances: int) -> None:
+        with self._lock:
+            if self.running is not running:  # another version replaced it meanwhile
+                return
+            self._errors = 0
+            self._proofs += instances
+            if self.state.trial is not None and self._proofs >= limits.DEVICE_TRIAL_IMAGES:
+                self._remember(trial=None)
+
+    def _record_error(self, running: Running, reason: str) -> None:
+        with self._lock:
+            if self.running is not running:
+                return
+            self._errors += 1
+            if self._errors >= limits.DEVICE_ERRORS_IN_ROW:
+                self._fall_back(
+                    f"{self._errors} {name_instances(running.predictor.interface)} in a row failed: {reason}"
+                )
+
+    # --- falling back
+
+    def fall_back_if(self, answers: Callable[[Running], bool], running: Running, cause: str) -> str | None:
+        """Fail a version that has refused input if its predecessor `answers` that input, and then return a message.
+
+        `cause` is reported to the API, so it must hold nothing of the input.
+        """
+        if (previous := self._open_fallback()) is None or not answers(previous):
+            return None
+        reason = f"it refuses input that version {previous.version} answers: {cause}"
+        with self._lock:
+            if self.running is not running:
+                return None
+            self._fall_back(reason)
+        return f"version {previous.version} runs again, because version {running.version} failed: {reason}"
+
+    def _open_fallback(self) -> Running | None:
+        """Return the previous version, if there is one that works. It is loaded when it is first needed."""
+        release, compared = self.state.fallback, self._compared
+        if release is None:
+            return None
+        if release not in compared:
+            try:
+                compared[release] = self._open(release)
+            except SelfTestFailed:
+                compared[release] = None
+        return compared[release]
+
+    def _fails_fallback_too(self, inputs: Inputs) -> bool:
+        """Return whether the previous version fails on an input as well, so that the input is at fault."""
+        try:
+            if (previous := self._open_fallback()) is not None:
+                previous.answer(inputs)
+        except (ModelDiverged, InputInvalid):
+            return True
+        return False
+
+    def _start(self) -> None:
+        """Load the version that ran when the program ended."""
+        state = self.state
+        trial = state.trial
+        if trial is not None and trial.starts >= limits.DEVICE_TRIAL_STARTS and state.fallback is not None:
+            self._fall_back(CRASHED)
+        elif state.running is not None:
+            if trial is not None:
+                again = trial.model_copy(update={"starts": trial.starts + 1})
+                self._remember(trial=again)
+            self._load_or_fall_back(state.running)
+        if self.running and self.state.failure is None and self._releases.lacks_reference(self.running.release):
+            self._remember(etag="")  # the API then offers its files again
+        self._sweep(keeps_download=True)
+
+    def _open(self, release: str) -> Running | None:
+        """Load a stored release, or raise `SelfTestFailed`. Return None if its files are damaged."""
+        manifest = self._releases.manifest(release)
+        if manifest is None:
+            return None
+        predictor = self._load(self._releases.path(release), manifest.golden)
+        return Running(manifest.version, release, predictor, Doubts.read(manifest))
+
+    def _load_or_fall_back(self, release: str) -> None:
+        try:
+            running = self._compared.get(release) or self._open(release)
+        except SelfTestFailed as error:
+            self._fall_back(str(error))
+            return
+        if running is None:  # a disk error: the release is downloaded again
+            self._remember(etag="")
+            self._fall_back(None)
+        else:
+            self._run(running)
+
+    def _fall_back(self, reason: str | None) -> None:
+        """Run the previous version. If there is none, continue with the current one, or with none until the API assigns one.
+
+        `reason` is reported to the API as the cause of the version's failure; None: the version is not at fault.
+        """
+        state = self.state
+        changes: dict[str, Any] = {}
+        if reason is not None and state.running is not None and state.sequence:
+            changes["failure"] = self._describe_failure(_parse_version(state.running), state.sequence, reason)
+        if state.fallback is not None:
+            self.running = None
+            changes |= {"running": state.fallback, "fallback": None, "trial": None}
+        elif self.running is None:
+            changes |= {"running": None, "trial": None, "etag": ""}
+        self._remember(**changes)
+        self._errors = 0
+        if state.fallback is not None:
+            self._load_or_fall_back(state.fallback)
+
+    def _describe_failure(self, version: int, sequence: int, reason: str) -> VersionFailure:
+        """Return the report of a failure without the device's folder, whose path may have its owner's name."""
+        return _failure(version, sequence, reason.replace(f"{self._releases.path('')}/", ""))
+
+    def _run(self, running: Running) -> None:
+        self._errors = self._proofs = 0
+        self.running, self._compared = running, {}
+
+    def _change(self, **changes: Any) -> None:
+        with self._lock:
+            self._file.write(self.state.model_copy(update=changes))
+
+    def _remember(self, **changes: Any) -> None:
+        """Change the state even if the disk is full."""
+        with self._lock:
+            self._file.remember(self.state.model_copy(update=changes))
+
+
+def _parse_version(release: str) -> int:
+    return int(release.partition("-")[0])
+
+
+def _failure(version: int, sequence: int, reason: str) -> VersionFailure:
+    """Return the report of a failure. A long reason loses its middle, because libraries end with what they expected."""
+    if len(reason) > limits.DEVICE_REASON_CHARACTERS:
+        half = (limits.DEVICE_REASON_CHARACTERS - len(" ... ")) // 2
+        reason = f"{reason[:half]} ... {reason[-half:]}"
+    return VersionFailure(version=version, sequence=sequence, reason=reason)

@@ -1,0 +1,70 @@
+"""Run a downloaded version that the device's owner has chosen, such as an int8 detector, in place of the one that is rolled out."""
+
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from edgetrain import keys
+from edgetrain.clients.device.api import Told
+from edgetrain.clients.device.doubts import Doubts
+from edgetrain.clients.device.files import Download
+from edgetrain.clients.device.greeting import skip_greeting
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.state import State
+from edgetrain.contracts import Manifest
+from edgetrain.errors import UsageError
+from edgetrain.inputs.encoders import Inputs
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.self_test import load_tested
+
+
+class OwnModel:
+    """Takes the place of `Models`. It stores nothing, so the rolled-out versions on the disk stay as they are."""
+
+    def __init__(self, folder: Path, task: str, delegate: str | None = None) -> None:
+        """Load and test the folder of `models download`. `delegate` is the library of a LiteRT delegate.
+
+        The files are not compared with the manifest, because an accelerator's compiler rewrites `model.tflite`.
+
+        Raises:
+            UsageError: it is not such a folder, or one of another task.
+            SelfTestFailed: the model or the delegate cannot be loaded, or the model's answers are wrong.
+        """
+        try:
+            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
+        except (OSError, ValidationError) as error:
+            raise UsageError(
+                f"--model {folder} has no {keys.MANIFEST_FILE} of a version: expected the folder of `edgetrain models download`"
+            ) from error
+        if manifest.task != task:
+            raise UsageError(f"--model {folder} is a version of task {manifest.task}: expected --task {manifest.task}")
+        skip_greeting()
+        predictor = load_tested(folder, manifest.golden, delegate=delegate)
+        self.running = Running(manifest.version, str(folder), predictor, Doubts.read(manifest))
+        self.state = State()
+        #: Whether another version is rolled out.
+        self.is_overriding = False
+
+    def update(self, assigned: Told, download: Download) -> str | None:  # noqa: ARG002 (as in `Models`)
+        """Return a message if another version is rolled out. It is not installed."""
+        if assigned.model is None:
+            return None
+        self.state = State(etag=assigned.etag)
+        self.is_overriding = assigned.model.version != self.running.version
+        if not self.is_overriding:
+            return None
+        return (
+            f"version {assigned.model.version} is rolled out, but --model keeps version {self.running.version} running"
+        )
+
+    def predict(self, inputs: Inputs, cut_for: Running | None = None) -> tuple[int, Answers, tuple[Detection, ...]]:
+        """Return the same as `Models.predict`, with the same errors. There is no version to fall back to."""
+        return (cut_for or self.running).answer(inputs)
+
+    def fall_back_if(self, *_: object) -> str | None:
+        """Return None: there is no previous version."""
+        return None
+
+    def close(self) -> None:
+        """Do nothing: no version is on trial."""

@@ -1,0 +1,106 @@
+"""Queue images on the device's disk until they can be sent: one file each. If there are too many, the oldest are dropped."""
+
+import json
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Final
+
+from pydantic import Field, ValidationError
+
+from edgetrain import limits
+from edgetrain.clients.device.disk import UNFINISHED, Disk, replace_file
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.models.detection.detections import Detection
+
+ENDING: Final = ".picture"
+
+
+class Sighting(Contract):
+    """An image that is useful for training, with its detections."""
+
+    id: Identifier
+    task: Identifier
+    version: int = Field(ge=1)
+    objects: tuple[tuple[int, float, float, float, float], ...] = Field(
+        description="Rows [class, xmin, ymin, xmax, ymax]; shares of the upright image."
+    )
+    seen_at: str
+
+    @classmethod
+    def rows(cls, detections: tuple[Detection, ...]) -> tuple[tuple[int, float, float, float, float], ...]:
+        """Convert detections into `objects`."""
+        return tuple(
+            (detection.label, detection.xmin, detection.ymin, detection.xmax, detection.ymax)
+            for detection in detections
+        )
+
+
+class Queue:
+    """Queued images, oldest first. One thread may add while another sends."""
+
+    def __init__(
+        self,
+        folder: Path,
+        disk: Disk,
+        *,
+        images: int = limits.DEVICE_QUEUE_IMAGES,
+        size: int = limits.DEVICE_QUEUE_BYTES,
+        clock: Callable[[], int] = time.time_ns,
+    ) -> None:
+        """Keep at most `images` images with at most `size` bytes in total."""
+        self._folder, self._disk, self._most, self._size, self._clock = folder, disk, images, size, clock
+        folder.mkdir(parents=True, exist_ok=True)
+        for left in folder.glob(f"*{UNFINISHED}"):
+            disk.remove(left)
+        #: Number of dropped images.
+        self.dropped = 0
+
+    def __len__(self) -> int:
+        return len(self._list_files())
+
+    def add(self, sighting: Sighting, image: bytes) -> None:
+        """Queue an image. The oldest ones are dropped to make room; if the disk is still full, the new one is dropped."""
+        body = sighting.model_dump_json().encode() + b"\n" + image
+        name = f"{self._clock():020d}-{sighting.id}{ENDING}"
+        self._make_room(len(body))
+        while True:
+            try:
+                replace_file(self._disk, self._folder / name, body)
+            except OSError:
+                waiting = self._list_files()
+                self.dropped += 1
+                if not waiting:
+                    return
+                self._disk.remove(waiting[0])
+            else:
+                return
+
+    def read_images(self) -> Iterator[tuple[Path, Sighting, bytes]]:
+        """Yield the queued images, oldest first, each with its file for `remove`. Damaged files are removed."""
+        for path in self._list_files():
+            try:
+                head, _, image = path.read_bytes().partition(b"\n")
+                sighting = Sighting.model_validate(json.loads(head))
+            except FileNotFoundError:  # dropped to make room
+                continue
+            except (OSError, ValueError, ValidationError):
+                self.dropped += 1
+                self._disk.remove(path)
+                continue
+            yield path, sighting, image
+
+    def remove(self, path: Path) -> None:
+        """Remove an image that was sent or refused."""
+        self._disk.remove(path)
+
+    def _make_room(self, size: int) -> None:
+        waiting = self._list_files()
+        sizes = [path.stat().st_size for path in waiting]
+        while waiting and (len(waiting) >= self._most or sum(sizes) + size > self._size):
+            self._disk.remove(waiting.pop(0))
+            sizes.pop(0)
+            self.dropped += 1
+
+    def _list_files(self) -> list[Path]:
+        return sorted(self._folder.glob(f"*{ENDING}"))

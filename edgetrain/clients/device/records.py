@@ -1,0 +1,163 @@
+"""Divide the lines of a growing table among the reader's rows, so that a damaged one costs no other its answer."""
+
+import csv
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import chain, groupby
+from pathlib import Path
+from typing import Final
+
+from edgetrain.clients.device.inputs import Instances, Notice, Part
+from edgetrain.clients.device.refusals import Refusal
+from edgetrain.common.text.names import listed, plain
+from edgetrain.errors import DataFileInvalid, InputInvalid
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.reading import Layout, Reading, build_table, find_layout, select_rows
+from edgetrain.inputs.tables.sheets import Row, split_cells
+
+#: A line's number from 1, and its text without the line end.
+Line = tuple[int, str]
+#: The most lines of one row. After that, its quote counts as never closed.
+MAX_ROW_LINES: Final = 200
+#: The most lines that are kept of a table without a header for the running version.
+MAX_HEAD_LINES: Final = 50
+
+
+class Records:
+    """The rows of one table. No list is changed in place, so a shallow copy reads independently."""
+
+    def __init__(self, file: str, reading: Reading) -> None:
+        self._file, self._reading = file, reading
+        self._layout: Layout | None = None
+        #: Lines that are no row yet: the table's beginning, or a row with an open quote.
+        self._pending: list[Line] = []
+        #: The first lines, in which the form `_passed_by` found no header. Another version may find its own there.
+        self._passed: list[Line] = []
+        self._passed_by: Form | None = None
+        #: Where each column of the first header is, after a later header has named them again.
+        self._order: list[int] = []
+
+    @property
+    def has_begun(self) -> bool:
+        """Return whether the header has arrived."""
+        return self._layout is not None or bool(self._pending)
+
+    @property
+    def open_quote_line(self) -> int | None:
+        """Return the first line of a row whose quote is still open."""
+        return self._pending[0][0] if self._layout is not None and self._pending else None
+
+    def read(self, form: Form, lines: Sequence[Line], *, is_last: bool) -> Iterator[Part]:
+        """Yield the rows that these further lines complete, an error for each that is damaged, and notices about the others."""
+        reading = form.request(self._reading)
+        if self._layout is None and self._passed and form is not self._passed_by:
+            again = Records(self._file, self._reading)
+            list(again.read(form, self._passed, is_last=False))
+            self._layout, self._passed_by = again._layout, form
+            self._pending = [*(again._pending if again._layout is None else ()), *self._pending]
+        self._pending = [*self._pending, *lines]
+        if self._layout is None:
+            yield from self._find_header(form, replace(reading, encoding=None), is_last=is_last)
+        if (layout := self._layout) is None:
+            return
+        for is_error, run in groupby(
+            self._take_rows(reading, layout, is_last=is_last), lambda one: isinstance(one, InputInvalid)
+        ):
+            parts = [*run]
+            if is_error:
+                yield from (one for one in parts if isinstance(one, InputInvalid))
+                continue
+            rows = [one for one in parts if isinstance(one, tuple)]
+            table = form.align_new_rows(build_table(Path(self._file), reading, layout, rows))
+            yield from (Notice(f"{remark}: {what}") for remark, what in table.notes)
+            if len(table):
+                table = replace(table, where=self._file, name=self._file, notes=[])
+                yield Instances(self._file, "line", tuple(table.lines.tolist()), table)
+
+    def _find_header(self, form: Form, reading: Reading, *, is_last: bool) -> Iterator[Part]:
+        """Set the layout as soon as the header and a row have arrived. Report the lines that cannot lead to that."""
+        if not any(line.strip() for _, line in self._pending):
+            self._pending = []
+            return
+        names, first = form.columns.names if form.columns else (), self._pending[0][0]
+        layout = self._try_layout(reading, names, 0)
+        if layout is None:
+            # Between spaces, only the row below shows that a line has columns.
+            kept = not is_last and all(plain(name) in plain(self._pending[-1][1]) for name in names)
+            passed = self._pending[: -1 if kept else None]
+            self._passed, self._passed_by = [*self._passed, *passed][:MAX_HEAD_LINES], form
+            for number, line in passed:
+                if line.strip() and not line.lstrip('"').startswith(("#", "sep=")):
+                    yield Refusal(
+                        f"{self._file}, line {number} is not a header: expected the columns {listed(names)}",
+                        "missing_columns",
+                        names,
+                    )
+            self._pending = self._pending[-1:] * kept
+        elif any(line.strip() for _, line in self._pending[layout.begin :]):
+            layout = (layout if first == 1 else self._try_layout(reading, names, first - 1)) or layout
+            yield from (Notice(f"{remark}: {what}") for remark, what in layout.notes)
+            # The sheet would keep the first lines in memory.
+            self._layout = replace(layout, notes=(), sheet=replace(layout.sheet, rows=lambda: iter(())))
+            self._pending = [(number, line) for number, line in self._pending if number > layout.begin]
+
+    def _try_layout(self, reading: Reading, names: Sequence[str], lines_before: int) -> Layout | None:
+        """Return the layout of the pending lines, or None if they have no header with one of the `names`."""
+        text = "\n" * lines_before + "".join(f"{line}\n" for _, line in self._pending)
+        try:
+            layout = find_layout(Path(self._file), reading, text.encode(errors="replace"))
+        except DataFileInvalid:  # the caller names the lines
+            return None
+        is_named = {*map(plain, names)} & {*map(plain, layout.header.names)}
+        return layout if reading.header is False or (is_named and layout.header.is_written) else None
+
+    def _take_rows(self, reading: Reading, layout: Layout, *, is_last: bool) -> Iterator[Row | InputInvalid]:
+        """Yield the pending rows, except a last one whose quote may still be closed."""
+        lines, self._pending, at = self._pending, [], 0
+        width, separator = len(layout.header.names), layout.sheet.separator
+        while at < len(lines):
+            ahead = lines[at : at + (MAX_ROW_LINES if '"' in lines[at][1] else 1)]
+            try:
+                cells, count = _split_row(ahead, separator)
+                if (
+                    count > len(ahead)
+                    and not is_last
+                    and len(ahead) < MAX_ROW_LINES
+                    and not _has_row(ahead[1:], separator, width)
+                ):
+                    self._pending = ahead
+                    return
+                if count > len(ahead) or (count > 1 and len(cells) != width):
+                    raise DataFileInvalid(f"{self._file}, line {ahead[0][0]} has a quote that is not closed")
+                row = ahead[count - 1][0], self._put_in_order(layout, cells)
+                if len(cells) != width:
+                    list(select_rows(Path(self._file), reading, layout, [row], {}))
+            except csv.Error as error:
+                count = 1
+                yield InputInvalid(f"{self._file}, line {ahead[0][0]} cannot be read: {error}")
+            except DataFileInvalid as error:
+                count = 1
+                yield InputInvalid(str(error))
+            else:
+                yield row
+            at += count
+
+    def _put_in_order(self, layout: Layout, cells: list[str]) -> list[str]:
+        """Return a row's cells in the order of the first header. A logger that restarts may write its columns in another."""
+        names = layout.header.names
+        if len(cells) != len(names):
+            return cells
+        if layout.header.is_written and cells[0] in names and sorted(set(cells)) == sorted(names):
+            self._order = [*map(cells.index, names)]
+        return [cells[at] for at in self._order] or cells
+
+
+def _split_row(lines: Sequence[Line], separator: str) -> tuple[list[str], int]:
+    """Return the cells of the first row, and how many lines it has: more than there are if its quote is open."""
+    reader = split_cells(chain((f"{line}\n" for _, line in lines), ["\n"]), separator)
+    return next(reader), reader.line_num
+
+
+def _has_row(lines: Sequence[Line], separator: str, width: int) -> bool:
+    """Return whether the last of the lines after an open quote is a whole row, so that the quote was a mistake."""
+    return width > 1 and bool(lines) and len(_split_row(lines[-1:], separator)[0]) == width

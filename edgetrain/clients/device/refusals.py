@@ -1,0 +1,45 @@
+"""Classify why input got no answer. A message may quote the input and stays on the device; only its cause is reported."""
+
+from collections.abc import Iterable, Sequence
+
+from edgetrain import limits
+from edgetrain.common.text.names import plain
+from edgetrain.contracts.devices import RefusalCause
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
+from edgetrain.inputs.refusals import WRONG_INPUT_TYPE
+
+
+class Refusal(InputInvalid):
+    """Input without an answer. `columns` are those of the version that it lacks, and must never be taken from the input."""
+
+    #: Its line or row, if it is one instance that a source could not read.
+    number: int | None = None
+
+    def __init__(self, message: str, cause: RefusalCause, columns: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.cause: RefusalCause = cause
+        self.columns = tuple(name[: limits.DEVICE_COLUMN_CHARACTERS] for name in columns[: limits.DEVICE_NAMED_COLUMNS])
+
+
+def classify_unread(error: InputInvalid) -> Refusal:
+    """Return the refusal for input that a source could not read."""
+    if isinstance(error, Refusal):
+        return error
+    return Refusal(str(error), "wrong_kind" if error.code == WRONG_INPUT_TYPE else "unreadable")
+
+
+def classify_unanswered(
+    message: str,
+    error: InputInvalid | PictureInvalid | ModelDiverged,
+    interface: ModelInterface,
+    header: Iterable[str] | None = None,
+) -> Refusal:
+    """Return the refusal for an instance on which a version raised `error`. `header` has the names of a row's columns."""
+    if not isinstance(error, InputInvalid):
+        return Refusal(message, "model_failed" if isinstance(error, ModelDiverged) else "unreadable")
+    if header is not None:
+        given = {*map(plain, header)}
+        if missing := [column.name for column in interface.columns if plain(column.name) not in given]:
+            return Refusal(message, "missing_columns", missing)
+    return Refusal(message, "wrong_kind" if error.code == WRONG_INPUT_TYPE else "invalid_values")

@@ -1,0 +1,87 @@
+"""Store the versions of a task on the device's disk. Each is a folder that appears only when it is complete."""
+
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from edgetrain import keys
+from edgetrain.clients.device.disk import UNFINISHED, Disk, write_file
+from edgetrain.clients.device.files import Download, download_file
+from edgetrain.clients.device.offers import Offer, select_device_files
+from edgetrain.common.pieces import sha256_of_file
+from edgetrain.contracts import Manifest, TaskFile
+from edgetrain.errors import ReleaseRefused
+from edgetrain.models.inference.versions import is_detector
+
+
+class Releases:
+    """The versions in one folder."""
+
+    def __init__(self, folder: Path, disk: Disk) -> None:
+        self._folder, self._disk = folder, disk
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def path(self, release: str) -> Path:
+        """Return the folder of a release."""
+        return self._folder / release
+
+    def manifest(self, release: str) -> Manifest | None:
+        """Return the release's manifest; None if one of its files is missing or damaged. See also `lacks_reference`."""
+        folder = self.path(release)
+        try:
+            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
+            # Earlier devices, which ran only detectors, did not download the self-test.
+            is_earlier = is_detector(manifest) and not (folder / keys.SELF_TEST_FILE).exists()
+            entries = [
+                entry for entry in select_device_files(manifest) if not is_earlier or entry.name != keys.SELF_TEST_FILE
+            ]
+            if not (folder / keys.REFERENCE_FILE).exists():
+                entries = [entry for entry in entries if entry.name != keys.REFERENCE_FILE]
+            intact = all(sha256_of_file(folder / entry.name) == entry.sha256 for entry in entries)
+        except (OSError, ValidationError, ReleaseRefused):
+            return None
+        return manifest if intact else None
+
+    def lacks_reference(self, release: str) -> bool:
+        """Return whether a release's manifest lists a reference that is not here. Earlier devices did not download it."""
+        if (self.path(release) / keys.REFERENCE_FILE).exists() or (manifest := self.manifest(release)) is None:
+            return False
+        return any(entry.name == keys.REFERENCE_FILE for entry in manifest.files)
+
+    def fetch(self, offer: Offer, download: Download) -> None:
+        """Download a version unless it exists. The manifest, and then the folder's final name, are written last.
+
+        Raises:
+            ApiUnavailable: a download failed, or differs from the manifest. The next call continues with what has arrived.
+            OSError: the disk is full or broken. No part of the version remains.
+        """
+        target = self.path(offer.release)
+        files = {entry.name: TaskFile(url=url, sha256=entry.sha256, size=entry.size) for entry, url in offer.files}
+        if self.manifest(offer.release) is not None:
+            if (name := keys.REFERENCE_FILE) in files:
+                with suppress(OSError):  # a full disk must not prevent a rollback; the device reports it
+                    download_file(self._disk, target / name, files[name], download, name)
+            return
+        unfinished = target.with_name(target.name + UNFINISHED)
+        for path in {target, *self._folder.glob(f"*{UNFINISHED}")} - {unfinished}:
+            self._disk.remove(path)
+        try:
+            unfinished.mkdir(exist_ok=True)
+            for name, file in files.items():
+                download_file(self._disk, unfinished / name, file, download, name)
+            write_file(self._disk, unfinished / keys.MANIFEST_FILE, [offer.manifest_body])
+            self._disk.sync_folder(unfinished)
+            self._disk.replace(unfinished, target)
+        except OSError:
+            self._disk.remove(unfinished)
+            raise
+        self._disk.sync_folder(self._folder)
+
+    def sweep(self, keep: Iterable[str | None], *, keeps_download: bool = False) -> None:
+        """Remove all releases except these, and an incomplete download unless it is kept."""
+        kept = set(keep)
+        for path in self._folder.iterdir():
+            if path.name not in kept and not (keeps_download and path.name.endswith(UNFINISHED)):
+                self._disk.remove(path)

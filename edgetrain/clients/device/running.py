@@ -1,0 +1,162 @@
+"""Run a device's two loops: its input in one thread, the API in another."""
+
+import math
+import random
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from edgetrain import limits
+from edgetrain.clients.device.answering import Answerer
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.inputs import LOOK_SECONDS, Source
+from edgetrain.errors import (
+    ApiRefused,
+    ApiUnavailable,
+    DeviceRefused,
+    InputInvalid,
+    UsageError,
+)
+
+
+@dataclass
+class Pauses:
+    """Computes the pauses between requests to the API: about `seconds`, growing while it does not answer, with random variation."""
+
+    seconds: float = limits.DEVICE_POLL_SECONDS
+    longest: float = limits.DEVICE_AWAY_SECONDS
+    chance: Callable[[float, float], float] = random.uniform
+    failed: int = 0
+    #: Whether `seconds` is only a default, which the API may extend while nothing is happening.
+    may_sleep: bool = False
+
+    def after(self, *, answered: bool) -> float:
+        """Return the next pause."""
+        self.failed = 0 if answered else self.failed + 1
+        if answered:
+            return self.seconds * self.chance(1 - limits.DEVICE_JITTER, 1 + limits.DEVICE_JITTER)
+        longest = min(self.seconds * 2**self.failed, max(self.longest, self.seconds))
+        return self.chance(longest / 2, longest)
+
+    def follow_request(self, seconds: float) -> float:
+        """Return the next pause if the API requested one: at least `seconds`, and at random slightly more."""
+        self.failed = 0
+        return seconds * self.chance(1, 1 + limits.DEVICE_JITTER)
+
+
+class Runner:
+    """Runs a device until `stop`."""
+
+    def __init__(
+        self,
+        device: Device,
+        source: Source | None,
+        *,
+        pauses: Pauses,
+        tell: Callable[[dict[str, Any]], None],
+        say: Callable[[str], None],
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        """`tell` receives each instance's answer with its origin, time and version, `say` messages for people."""
+        self._device, self._source, self._pauses = device, source, pauses
+        self._say = say
+        self._stopped = threading.Event()
+        self._clock, self._poll_at = clock, -math.inf
+        self._answerer = Answerer(device, tell, say, self._stopped.is_set)
+
+    @property
+    def unanswered(self) -> int:
+        """Return the number of times that some input got no answer."""
+        return self._answerer.unanswered
+
+    def once(self) -> None:
+        """Synchronise with the API, answer the available input, synchronise again, and end."""
+        self._answers(self._device.sync)
+        try:
+            self._look(is_last=True)
+            self._device.end_input()
+        finally:
+            self._close()
+        self._answers(self._device.sync)
+
+    def run(self) -> None:
+        """Run until `stop`, or until the input ends. Nothing is read before a version runs."""
+        speaking, source = threading.Thread(target=self._speak, name="api", daemon=True), self._source
+        speaking.start()
+        try:
+            while not self._stopped.is_set():
+                self._look(is_last=False)
+                if source is not None and source.has_ended:
+                    self.stop()
+                    speaking.join()
+                    self._device.end_input()
+                    self._answers(self._device.send_news)
+                self._stopped.wait(
+                    LOOK_SECONDS if source is None or self._device.models.running is None else source.pause
+                )
+        finally:
+            self.stop()
+            self._close()
+
+    def check_answered(self, *, once: bool) -> None:
+        """After `once` or `run`, raise if no input could be answered, or if a part of an input that has an end was not.
+
+        Raises:
+            UsageError: no version runs, so that nothing was read.
+            InputInvalid: see above.
+        """
+        source = self._source
+        if source is None:
+            return
+        if once and self._device.models.running is None:
+            raise UsageError(
+                f"no version of task {self._device.task} runs on this device, so its input was not answered: roll one out first"
+            )
+        if self.unanswered and not self._answerer.answered:
+            raise InputInvalid("none of the input was answered: see the messages above")
+        if self.unanswered and not source.is_live and (once or source.has_ended):
+            raise InputInvalid("some of the input was not answered: see the messages above")
+
+    def _close(self) -> None:
+        self._device.sum_up_refusals()
+        if self._source is not None:
+            self._source.close()
+
+    def stop(self) -> None:
+        """End `run` after the current input. A request to the API may be interrupted, which is safe."""
+        self._stopped.set()
+
+    def turn(self) -> float:
+        """Synchronise, and return the seconds until the next turn. During a requested pause, only news and images are sent."""
+        if self._clock() < self._poll_at:
+            answered = self._answers(self._device.send_news)
+        else:
+            answered = self._answers(partial(self._device.sync, self._pauses.seconds, may_sleep=self._pauses.may_sleep))
+            if self._device.requested_pause:
+                self._poll_at = self._clock() + self._pauses.follow_request(self._device.requested_pause)
+        pause, left = self._pauses.after(answered=answered), self._poll_at - self._clock()
+        return min(pause, left) if left > 0 else pause
+
+    def _speak(self) -> None:
+        while not self._stopped.is_set():
+            self._stopped.wait(self.turn())
+
+    def _answers(self, requests: Callable[[], None]) -> bool:
+        """Make the requests, and return whether the API answered."""
+        try:
+            requests()
+        except (ApiUnavailable, ApiRefused, DeviceRefused) as error:
+            self._say(str(error))
+            return False
+        return True
+
+    def _look(self, *, is_last: bool) -> None:
+        predictor = self._device.predictor(has_camera=self._source is not None and self._source.is_live)
+        if self._source is None or predictor is None:
+            return
+        for part in self._source.read(predictor, is_last=is_last):
+            if not self._answerer.answer(part):  # the source must not take it for answered
+                return

@@ -1,0 +1,92 @@
+"""Remember what kept images were doubtful about, so that a camera with a fixed view does not keep one scene again and again.
+
+A sight is a box with a tiny copy of what is in it. Only the boxes count, so a clock or a passing car elsewhere makes no new scene.
+"""
+
+import time
+from collections import deque
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+from PIL import Image
+
+from edgetrain import limits
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.inputs.images.decoding import Rgb
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.suppression import overlaps
+
+#: Pixels along each side of a box's copy.
+SIDE: Final = 10
+SIGHT: Final = np.dtype([("box", "<f4", 4), ("pixels", "u1", 3 * SIDE * SIDE)])
+#: Two sights are the same if their boxes overlap this much, and their pixels differ less than this: 1 minus their correlation.
+SAME_PLACE: Final = 0.5
+SAME_LOOK: Final = 0.15
+#: Differences of pixels that count as a camera's noise, and not as a pattern.
+NOISE: Final = 8.0
+
+Sights = npt.NDArray[Any]
+
+
+def as_rgb(example: npt.NDArray[Any]) -> Rgb:
+    """Return a model's example of an image as pixels. Those of one with more than 8 bits are stretched, since they may be almost black."""
+    if example.dtype == np.float32:
+        example = (example - example.min()) * (255 / (float(np.ptp(example)) or 1))
+    return np.broadcast_to(example.astype(np.uint8, copy=False), (*example.shape[:2], 3))
+
+
+def compute_sights(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
+    """Return the sights of detections in an upright image."""
+    image, sights = Image.fromarray(rgb), np.zeros(len(detections), SIGHT)
+    for sight, one in zip(sights, detections, strict=True):
+        place = (one.xmin * image.width, one.ymin * image.height, one.xmax * image.width, one.ymax * image.height)
+        sight["box"] = one.xmin, one.ymin, one.xmax, one.ymax
+        sight["pixels"] = np.asarray(image.resize((SIDE, SIDE), Image.Resampling.BILINEAR, place)).ravel()
+    return sights
+
+
+class Scenes:
+    """The sights of the last kept images, one file for each. They outlast a restart, and the images' move to another folder."""
+
+    def __init__(self, folder: Path, disk: Disk, most: int = limits.DEVICE_KEEP_SCENES) -> None:
+        self._folder, self._disk, self._most = folder, disk, most
+        self._scenes = deque[tuple[Path, Sights]]()
+        for path in sorted(folder.glob("*")):
+            body = path.read_bytes()
+            if path.name.isdigit() and not len(body) % SIGHT.itemsize:
+                self._scenes.append((path, np.frombuffer(body, SIGHT)))
+            else:  # its writing was interrupted
+                disk.remove(path)
+        self._known = self._join_sights()
+
+    def has_all(self, sights: Sights) -> bool:
+        """Return whether each of the sights is the same as one in a kept image."""
+        near = overlaps(sights["box"], self._known["box"]) >= SAME_PLACE
+        return all(
+            (((_patterns(self._known["pixels"][places]) - pattern) ** 2).mean(1) / 2 < SAME_LOOK).any()
+            for pattern, places in zip(_patterns(sights["pixels"]), near, strict=True)
+        )
+
+    def add(self, sights: Sights) -> None:
+        """Remember the sights of a kept image, and forget those of the oldest if there are too many."""
+        path = self._folder / f"{time.time_ns():020d}"
+        self._scenes.append((path, sights))
+        with suppress(OSError):  # on a full disk they are remembered until the program ends
+            while len(self._scenes) > self._most:
+                self._disk.remove(self._scenes.popleft()[0])
+            self._folder.mkdir(exist_ok=True)
+            replace_file(self._disk, path, sights.tobytes())
+        self._known = self._join_sights()
+
+    def _join_sights(self) -> Sights:
+        return np.concatenate([np.zeros(0, SIGHT), *(sights for _, sights in self._scenes)])
+
+
+def _patterns(pixels: npt.NDArray[np.uint8]) -> npt.NDArray[np.float32]:
+    """Return the pixels of each sight without its brightness and contrast, which change with the daylight."""
+    centred = pixels - pixels.mean(1, np.float32, keepdims=True)
+    return np.asarray(centred / np.hypot(centred.std(1, keepdims=True), NOISE), np.float32)

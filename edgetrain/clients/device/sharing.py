@@ -1,0 +1,49 @@
+"""Decide whether counts of a device's input and answers may leave it, and record those that do (ADR 85)."""
+
+from edgetrain import limits
+from edgetrain.clients.device.terms import Terms
+from edgetrain.clients.shared import layout
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.contracts import AuditRecord, TaskPolicy
+from edgetrain.contracts.drift import CountsPart
+from edgetrain.errors import UsageError
+from edgetrain.storage.folder import DurableFolder
+
+
+class Sharing:
+    """The owner's choice to share counts. A part has at least `min_answers`, and no number in it is below `min_group`."""
+
+    def __init__(self, terms: Terms) -> None:
+        """Raise `UsageError` if the owner's other options or its policy forbid it."""
+        if terms.home is not None and "counts" not in terms.rules.shares:
+            raise UsageError(
+                f'--share-counts is given, but the policy does not allow it: add "counts" to tasks.{terms.task}.shares'
+            )
+        if terms.policy.max_epsilon is not None:
+            raise UsageError(
+                "--share-counts sends counts without noise, which --max-epsilon does not cover: leave one out"
+            )
+        if terms.no_metrics:
+            raise UsageError(
+                "--share-counts sends counts of a model's answers, which --no-metrics forbids: leave one out"
+            )
+        self.terms, self._logged = terms, ""
+        self.min_group = TaskPolicy().min_group if terms.home is None else terms.rules.min_group
+        self.min_answers = max(limits.MIN_COUNTED_ANSWERS, limits.MIN_PART_GROUPS * self.min_group)
+
+    def release(self, part: CountsPart) -> bool:
+        """Return whether a part may leave now, after the policy's audit log has it. It may not while the policy is paused.
+
+        Raises:
+            OSError, DataInvalid: the log cannot be written, or is damaged.
+        """
+        terms = self.terms
+        if terms.home is None:
+            return True
+        store = DurableFolder(terms.home)
+        if store.find(layout.PAUSED) is not None:
+            return False
+        if part.id != self._logged:
+            AuditLog(store).append(AuditRecord(event="sent", policy=terms.policy.sha256, counts={terms.task: part}))
+            self._logged = part.id
+        return True

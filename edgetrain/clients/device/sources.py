@@ -1,0 +1,163 @@
+"""Standard input as a source, and the choice between a device's sources."""
+
+import io
+import math
+from collections.abc import Callable, Collection, Iterator, Mapping
+from pathlib import Path
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device import video
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.cameras import HttpCamera, PipedCamera
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.feeds import CameraUrl, next_piece
+from edgetrain.clients.device.folders import ENDINGS, IMAGE_ENDINGS, Files
+from edgetrain.clients.device.frames import Frames
+from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
+from edgetrain.clients.device.lines import Lines
+from edgetrain.clients.device.recordings import BinaryRecording, check_options, follows_bytes
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.paths import from_home
+from edgetrain.errors import InputInvalid, UsageError
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.images.examples import TrustedImage
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.models.inference.predictor import Predictor
+
+IMAGE_MARKS: Final = (b"\xff\xd8\xff", b"\x89PNG")
+#: How a multipart stream begins.
+PART_MARKS: Final = (b"--", b"\r\n--")
+#: After a piece of a log with few bytes, further rows may gather in the pipe: a piece of one row costs nearly as much as one of a hundred.
+FEW_BYTES, GATHER_SECONDS = 4096, 0.1
+
+
+class StandardInput(Source):
+    """Lines of JSON, CSV with a header, images, or a recording. Nothing is skipped: what has not been read yet waits in the pipe."""
+
+    def __init__(
+        self, stream: io.BufferedIOBase, reading: Reading | None = None, options: Mapping[str, str] | None = None
+    ) -> None:
+        self._origin = InputOrigin(STANDARD_INPUT, reading or Reading(), options or {})
+        self._stream, self._frames = stream, Frames()
+        self._reader: Lines | BinaryRecording = Lines(self._origin)
+        #: The first bytes, until they show whether they are images or text.
+        self._start = b""
+        self._has_images: bool | None = None
+        self._frame = 0
+
+    def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
+        """See `Source`. If `is_last`, it waits for the end of the input."""
+        check_options(predictor, self._origin.options)
+        while not self.has_ended and ((piece := next_piece(self._stream)) is not None or is_last):
+            if piece is not None:
+                self.has_ended = not piece
+                yield from self._parts(predictor, piece)
+                is_log = isinstance(self._reader, Lines) and self._reader.cutting.is_waiting
+                self.pause = GATHER_SECONDS if is_log and len(piece) < FEW_BYTES else 0.0
+                if not is_last:  # the caller may want to stop, even if the bytes complete nothing
+                    return
+
+    def _parts(self, predictor: Predictor, piece: bytes) -> Iterator[Input]:
+        if self._has_images is None:
+            piece = self._start = self._start + piece
+            video.refuse_piped(piece, "--input")
+            marks = IMAGE_MARKS + (PART_MARKS if predictor.interface.takes == "pictures" else ())
+            if not self.has_ended and any(mark.startswith(piece) for mark in marks):
+                return
+            self._has_images = piece.startswith(marks)
+            if follows_bytes(predictor):
+                self._reader = BinaryRecording(self._origin)
+        if not self._has_images:
+            yield from self._reader.read(predictor, piece, is_last=self.has_ended)
+            self.has_ended |= self._reader.has_failed
+            if self.has_ended and self._reader.cutting.lacks_windows and not self._reader.has_failed:
+                yield InputInvalid("standard input ended without a whole window")
+            return
+        for frame in self._frames.read(piece, is_last=self.has_ended):
+            self._frame += 1
+            if isinstance(frame, bytes):
+                yield InputImage(STANDARD_INPUT, TrustedImage(frame), self._frame)
+            else:
+                yield InputInvalid(f"{STANDARD_INPUT}, frame {self._frame}: {frame}")
+        if self.has_ended and not self._frame:
+            yield InputInvalid("standard input ended without a complete JPEG or PNG")
+
+
+def choose_source(
+    *,
+    camera: str | None,
+    input_: str | None,
+    fps: float | None,
+    resume: bool,
+    once: bool,
+    own: Path,
+    stream: Callable[[], io.BufferedIOBase],
+    say: Callable[[str], None],
+    reading: Reading | None = None,
+    options: Mapping[str, str] | None = None,
+    excluded: Collection[Path] = (),
+) -> Source | None:
+    """Return the source that the options of `device run` name, if any. `own` is the task's folder, `stream` gives standard input.
+
+    `reading` says how tables are written, and `options` are for the version's kind of input, such as a log's `rate`.
+    Folders to which the device itself writes are `excluded` from a watched one.
+
+    Raises:
+        UsageError: there is no such source, or an option does not apply to it.
+    """
+    if camera is not None and input_ is not None:
+        raise UsageError("--input and --camera are both given: expected only one")
+    if reading not in (None, Reading()) and input_ is None:
+        raise UsageError(
+            "--encoding, --missing, --date-order and --decimal-mark are for the tables of --input: leave them out"
+        )
+    if options and input_ is None:
+        raise UsageError("--rate and --time-column are for the logs of --input: leave them out")
+    if reading is not None and reading.encoding is not None:
+        decode(b"", "--encoding", reading.encoding)
+    text = camera if input_ is None else input_
+    path = from_home(text) if text and text != STANDARD_INPUT and "://" not in text else None
+    is_folder = path is not None and path.is_dir()
+    if text and not is_folder:
+        video.refuse_video("--camera" if input_ is None else "--input", text)
+    if fps is not None and (camera is None or is_folder or once):
+        raise UsageError("--fps is for a live camera: expected --camera with a URL, - or an image file, and no --once")
+    if fps is not None and not limits.DEVICE_LEAST_FPS <= fps < math.inf:
+        raise UsageError(f"--fps is {fps:g}: expected images a second, at least {limits.DEVICE_LEAST_FPS:.5f}")
+    if resume and not is_folder:
+        raise UsageError("--resume is for a folder: expected one as --input or --camera")
+    if path is not None and is_folder:
+        answered = Answered(own, path, Disk(), say) if resume else None
+        return Files(
+            path,
+            ENDINGS if camera is None else IMAGE_ENDINGS,
+            answered=answered,
+            reading=reading,
+            options=options,
+            excluded=excluded,
+        )
+    if camera is not None:
+        return _camera(camera, path, fps, stream)
+    if input_ == STANDARD_INPUT:
+        return StandardInput(stream(), reading, options)
+    if path is not None and path.is_file():
+        return Files(path, is_watched=False, reading=reading, options=options)
+    if input_ is not None:
+        raise UsageError(
+            f"--input is {video.without_password(input_)!r}: expected a folder, a file, or - for standard input (a URL is for --camera)"
+        )
+    return None
+
+
+def _camera(text: str, path: Path | None, fps: float | None, stream: Callable[[], io.BufferedIOBase]) -> Source:
+    if text == STANDARD_INPUT:
+        return PipedCamera(stream(), fps)
+    if text.lower().startswith(("http://", "https://")):
+        return HttpCamera(text, CameraUrl(text).pieces, fps)
+    if path is not None and path.is_file() and path.suffix.lower() in IMAGE_ENDINGS:
+        return Files(path, IMAGE_ENDINGS, pause=LOOK_SECONDS if fps is None else 1 / fps)
+    raise UsageError(
+        f"--camera is {video.without_password(text)!r}: expected a folder, an image file, the URL of a camera (http...), "
+        "or - for standard input"
+    )

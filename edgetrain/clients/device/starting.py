@@ -1,0 +1,285 @@
+"""Create a running device from its folder."""
+
+import errno
+import fcntl
+import os
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from edgetrain import limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.background import Sleep
+from edgetrain.clients.device.choice import Choice
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.greeting import skip_greeting
+from edgetrain.clients.device.health import HealthMonitor
+from edgetrain.clients.device.http import Http
+from edgetrain.clients.device.identity import Identity, check_api_url, read_identity
+from edgetrain.clients.device.joining import Participant
+from edgetrain.clients.device.keeping import Keeper, KeepOptions
+from edgetrain.clients.device.kept_apart import claim_for_training, mark, require_outside_training
+from edgetrain.clients.device.ledger import has_spent
+from edgetrain.clients.device.machine import Machine
+from edgetrain.clients.device.models import Models
+from edgetrain.clients.device.own_model import OwnModel
+from edgetrain.clients.device.queue import Queue
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.sharing import Sharing
+from edgetrain.clients.device.terms import Terms, check_task, terms_of_options
+from edgetrain.clients.device.training import RETRY_SECONDS, Contribution, Trainer
+from edgetrain.clients.device.transfers import Transfers
+from edgetrain.clients.device.watching import Watcher
+from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
+from edgetrain.common.p256 import PrivateKey
+from edgetrain.errors import UsageError
+from edgetrain.models.inference.self_test import load_tested
+from edgetrain.models.runtime.trainers.program import load_program
+
+
+@contextmanager
+def open_device(
+    folder: Path,
+    task: str,
+    *,
+    send: str | None,
+    api: str | None,
+    http: Http,
+    say: Callable[[str], None],
+    keep: KeepOptions | None = None,
+    model: OwnModel | None = None,
+    sharing: Sharing | None = None,
+    day_seconds: float = limits.COUNTED_DAY_SECONDS,
+) -> Iterator[Device]:
+    """Open the device in `folder` for one task. `send` selects the images to send (`Choice.parse`), `api` overrides the API's URL.
+
+    With a `model`, the device runs that one, and follows no roll-out. For `sharing` and `day_seconds` see `Watcher`.
+
+    Raises:
+        UsageError: a setting is invalid, or the task already runs from this folder.
+        DeviceNotEnrolled: the folder has no identity.
+    """
+    choice = Choice.parse(send, keeps=keep is not None)
+    identity, key = _load_enrolment(folder, task, api)
+    disk, own = Disk(), folder / "tasks" / task
+    own.mkdir(parents=True, exist_ok=True)
+    with alone(own / "lock", f"task {task} runs"), ExitStack() as locks:
+        keeper = None
+        if keep is not None:
+            require_outside_training(keep.folder, folder / "training")
+            keeper = _keeper(keep, own, locks, say)
+        if sharing is not None and has_spent(folder):
+            say("this device has trained within a privacy limit, which does not cover what --share-counts sends")
+        watcher = Watcher(own, disk, say, sharing=sharing, day_seconds=day_seconds)
+        locks.callback(watcher.store)
+        skip_greeting()
+        models = model or Models(own, task, identity.publisher, load_tested, disk)
+        try:
+            yield Device(
+                task=task,
+                api=DeviceApi(identity, key, http, transfers=Transfers(http, say), say=say),
+                models=models,
+                queue=Queue(own / "queue", disk),
+                health=HealthMonitor(own, disk),
+                watcher=watcher,
+                choice=choice,
+                say=say,
+                clock=time.time,
+                keeper=keeper,
+            )
+        except (UsageError, OSError, KeyboardInterrupt):  # such as bad input, or a closed pipe
+            models.close()
+            raise
+        models.close()  # not after another error, which the version may have caused
+
+
+def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
+    """Create the folder for doubtful images, and lock it until `locks` ends. `own` is the task's folder."""
+    disk = Disk()
+    try:
+        keep.folder.mkdir(parents=True, exist_ok=True)
+        handle = os.open(keep.folder, os.O_RDONLY)
+        locks.callback(os.close, handle)
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        mark(keep.folder, disk)
+    except BlockingIOError as error:
+        raise UsageError(
+            f"another process keeps images in {keep.folder}: expected a separate folder for each"
+        ) from error
+    except OSError as error:
+        if error.errno not in {errno.ENOSPC, errno.EDQUOT}:  # on a full disk, detection starts all the same
+            raise UsageError(
+                f"--keep {keep.folder} is not a writable folder ({error.strerror or error}): choose another"
+            ) from error
+    return Keeper(keep, own, disk, say)
+
+
+@contextmanager
+def open_participant(
+    folder: Path,
+    task: str,
+    data: Path,
+    *,
+    api: str | None,
+    only_when: Collection[Condition],
+    every: float | None = None,
+    terms: Terms | None = None,
+    cores: int | None = None,
+    http: Http,
+    tell: Callable[[Contribution], None],
+    say: Callable[[str], None],
+) -> Iterator[Participant]:
+    """Open the device in `folder` as a client that trains a task on the examples in `data`, within the owner's `terms`.
+
+    It uses all cores, but no more than `cores` and the terms allow.
+
+    Raises:
+        UsageError: a setting is invalid, or the task is already being trained from this folder.
+        DataFileInvalid: the examples are invalid.
+        DeviceNotEnrolled: the folder has no identity.
+        DeviceLedgerUnusable: there is a limit, and the folder's ledger is damaged.
+    """
+    terms = terms or terms_of_options(task)
+    check_cores(cores)
+    examples = _examples(data, terms, cores, say)
+    with _claim_task(folder, task, data, api, http, say) as client:
+        say(_cores_used(terms, cores))
+        yield _participant(
+            folder, client, examples, terms, only_when=only_when, every=every, cores=cores, tell=tell, say=say
+        )
+
+
+@contextmanager
+def open_training(
+    folder: Path,
+    data: Path,
+    terms: Terms,
+    *,
+    api: str | None,
+    only_when: Collection[Condition],
+    every: float | None = None,
+    cores: int | None = None,
+    rounds: int | None,
+    once: bool,
+    http: Http,
+    tell: Callable[[Contribution], None],
+    say: Callable[[str], None],
+) -> Iterator[Callable[..., None]]:
+    """Reserve a task's training for this process, and yield the function that reads the examples and takes part, as for `Background`.
+
+    Raises:
+        UsageError: `data` does not exist, or see `open_participant`. Invalid examples and ledgers are raised by the function.
+    """
+    if not data.exists():
+        raise UsageError(f"{data} does not exist: expected the folder for your examples, which may still be empty")
+    check_cores(cores)
+    done = 0
+
+    def count(contribution: Contribution) -> None:
+        nonlocal done
+        done += not contribution.is_evaluation
+        tell(contribution)
+
+    def train(sleep: Sleep = time.sleep) -> None:
+        examples = _examples(data, terms, cores, say)
+        participant = _participant(
+            folder,
+            client,
+            examples,
+            terms,
+            only_when=only_when,
+            every=every,
+            cores=cores,
+            tell=count,
+            say=say,
+            sleep=sleep,
+        )
+        if once:
+            participant.once()
+        else:
+            participant.run(None if rounds is None else rounds - done)
+
+    with _claim_task(folder, terms.task, data, api, http, say) as client:
+        say(_cores_used(terms, cores))
+        yield train
+
+
+def _cores_used(terms: Terms, cores: int | None) -> str:
+    return f"training uses {cores_in_words(cores, terms.policy.cores)}"
+
+
+def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
+    may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
+    settings = None if terms.home is None else terms.rules.read
+    return DataFolder(data, say, settings, may_be_own=may_be_own, cores=usable_cores(cores, terms.policy.cores))
+
+
+@contextmanager
+def _claim_task(
+    folder: Path, task: str, data: Path, api: str | None, http: Http, say: Callable[[str], None]
+) -> Iterator[DeviceApi]:
+    """Keep other processes from training the task, and `--keep` out of its data. Yield the device's client of the API."""
+    client = DeviceApi(*_load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
+    own = folder / "training" / task
+    own.mkdir(parents=True, exist_ok=True)
+    with alone(own / "lock", f"task {task} is being trained"):
+        claim_for_training(data, own, Disk())
+        yield client
+
+
+def _participant(
+    folder: Path,
+    client: DeviceApi,
+    examples: DataFolder,
+    terms: Terms,
+    *,
+    only_when: Collection[Condition],
+    every: float | None = None,
+    cores: int | None,
+    tell: Callable[[Contribution], None],
+    say: Callable[[str], None],
+    sleep: Sleep = time.sleep,
+) -> Participant:
+    skip_greeting()
+    trainer = Trainer(client, examples, terms, load_program, folder=folder, cores=cores, sleep=sleep)
+    if (spent := trainer.describe_spending()) is not None:
+        say(spent)
+    elif has_spent(folder):
+        say(
+            "this device has a privacy ledger, but --max-epsilon or a policy's budget is missing: "
+            "its rounds are now neither limited nor recorded"
+        )
+    return Participant(
+        api=client,
+        data=examples,
+        trainer=trainer,
+        machine=Machine(),
+        only_when=only_when,
+        every=every,
+        tell=tell,
+        say=say,
+        pauses=Pauses(RETRY_SECONDS),
+        sleep=sleep,
+    )
+
+
+def _load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, PrivateKey]:
+    """Return the device's identity with the API's current URL, and its key."""
+    check_task(task)
+    identity, key = read_identity(folder)
+    return identity if api is None else identity.model_copy(update={"api": check_api_url(api)}), key
+
+
+@contextmanager
+def alone(file: Path, what: str) -> Iterator[None]:
+    """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
+    with file.open("w") as handle:
+        try:
+            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            raise UsageError(f"{what} on this device already") from error
+        yield

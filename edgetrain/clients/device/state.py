@@ -1,0 +1,103 @@
+"""Store a device's state of a task: one small file that is written atomically, and a copy in case the disk damages it."""
+
+import re
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from pydantic import Field, ValidationError
+
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.contracts import Contract, VersionFailure
+
+#: The second file is written after the first, and is read if the first is invalid.
+STATE_FILES: Final = ("state.json", "state.copy.json")
+#: A full disk still takes an empty file. Its name keeps the newest order, so that a restart allows no replay.
+ORDER_MARK: Final = re.compile(r"order-([0-9]+)-([0-9a-f]{64})")
+
+
+class Trial(Contract):
+    """A release on trial, and the number of times that the trial was started."""
+
+    release: str
+    starts: int = Field(ge=0)
+
+
+class State(Contract):
+    """The state of a task. Releases are names of folders (`Offer.release`)."""
+
+    #: Number and SHA-256 of the newest order that was followed. Older orders are refused.
+    sequence: int = Field(default=0, ge=0)
+    order_sha256: str = ""
+    #: ETag of the API's last processed answer.
+    etag: str = ""
+    running: str | None = None
+    #: Runs instead if `running` fails.
+    fallback: str | None = None
+    #: The trial of `running`, until it has passed.
+    trial: Trial | None = None
+    #: A release that is being tested before it runs.
+    testing: Trial | None = None
+    #: The last version that failed, until another one runs.
+    failure: VersionFailure | None = None
+
+
+class StateFile:
+    """The state of one task on the disk."""
+
+    def __init__(self, folder: Path, disk: Disk) -> None:
+        self._files = [folder / name for name in STATE_FILES]
+        self._folder, self._disk = folder, disk
+        self.state = self._stored = self._read()
+        for mark in self._list_marks():
+            if int(mark[1]) > self.state.sequence:
+                self.state = self.state.model_copy(
+                    update={"sequence": int(mark[1]), "order_sha256": mark[2], "etag": ""}
+                )
+
+    @property
+    def is_stored(self) -> bool:
+        """Return whether the disk has the current state."""
+        return self.state == self._stored
+
+    def write(self, state: State) -> None:
+        """Store the state. After an interruption the old or the new state is read.
+
+        Raises:
+            OSError: the disk is full or broken; the old state stays.
+        """
+        if state != self._stored:
+            first, copy = self._files
+            replace_file(self._disk, first, _text(state))
+            self._stored = state
+            with suppress(OSError):  # the first file is what matters
+                replace_file(self._disk, copy, _text(state))
+                for mark in self._list_marks():
+                    self._disk.remove(self._folder / mark[0])
+        self.state = state
+
+    def remember(self, state: State) -> None:
+        """Store the state; if the disk is full, keep it in memory until a later call can store it."""
+        try:
+            self.write(state)
+        except OSError:
+            self.state = state
+            if state.sequence > self._stored.sequence:
+                with suppress(OSError):  # the device reports a disk that takes nothing at all
+                    (self._folder / f"order-{state.sequence}-{state.order_sha256}").touch(exist_ok=False)
+                    self._disk.sync_folder(self._folder)
+
+    def _list_marks(self) -> list[re.Match[str]]:
+        return [mark for path in self._folder.glob("order-*") if (mark := ORDER_MARK.fullmatch(path.name))]
+
+    def _read(self) -> State:
+        for file in self._files:
+            try:
+                return State.model_validate_json(file.read_bytes())
+            except (OSError, ValidationError):
+                continue  # read the copy, or start without a state
+        return State()
+
+
+def _text(state: State) -> bytes:
+    return state.model_dump_json().encode()

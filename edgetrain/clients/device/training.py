@@ -1,0 +1,404 @@
+"""Take part in one round as a device: download the model, take the turn that a site takes, and send the result."""
+
+import hashlib
+import math
+import secrets
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, Literal, TypeVar
+
+from edgetrain import limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.files import KeptFiles
+from edgetrain.clients.device.heartbeats import Heartbeats
+from edgetrain.clients.device.ledger import DeviceLedger, usable
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.terms import Terms
+from edgetrain.clients.shared import layout, rules
+from edgetrain.clients.shared.handing_over import (
+    describe_work,
+    find_output,
+    hash_program,
+    make_model_order,
+    make_order,
+    write_output,
+)
+from edgetrain.clients.shared.ledger import Ledger
+from edgetrain.clients.shared.results import bind_to_data, bind_to_policy
+from edgetrain.clients.shared.turn import Turns
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.delivery import Delivery, undelivered
+from edgetrain.contracts import (
+    AuditedWork,
+    AuditRecord,
+    ModelOrder,
+    SiteOrder,
+    SiteOutput,
+    SiteTerms,
+    StoredFile,
+    TaskFile,
+    TaskSpec,
+    Ticket,
+    UpdateOffer,
+)
+from edgetrain.errors import (
+    ApiRefused,
+    ApiUnavailable,
+    DataInvalid,
+    DeviceRefused,
+    ProgramInvalid,
+    StrategyInvalid,
+    TicketDeclined,
+    UpdateLate,
+    UpdateRefused,
+    WorkRefused,
+)
+from edgetrain.federated import weights
+from edgetrain.federated.protocol.features import find_reason_to_decline
+from edgetrain.models.runtime.programs import Load
+from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
+from edgetrain.models.runtime.updates import Tensors
+from edgetrain.storage.folder import DurableFolder
+
+#: Pause before the first retry while the network is down; it doubles.
+RETRY_SECONDS: Final = 1.0
+#: The longest pause, in seconds, between retries of an upload: a round is waiting for it.
+LONGEST_PAUSE: Final = 60
+#: The API's code for an update that arrives after its round has ended.
+LATE: Final = "update_late"
+PLAIN_SUMS: Final = (
+    "this run's sums are not masked, so its operator can read single examples from them: --mask-keeper, or mask_keeper in a policy, "
+    "refuses such runs"
+)
+Result = TypeVar("Result")
+
+
+@dataclass
+class Contribution:
+    """The outcome of a round on this device. `reason` is empty if the update counts."""
+
+    run_id: str
+    round: int
+    state: Literal["counted", "late", "refused"] = "counted"
+    reason: str = ""
+    #: The examples that it has trained on, and those whose tally it has sent.
+    num_examples: int = 0
+    tested: int = 0
+    loss: float | None = None
+    #: Uploaded bytes.
+    sent: int = 0
+    seconds: float = 0.0
+    #: Sentences for the device's owner, and whether its privacy limit is reached.
+    notes: list[str] = field(default_factory=list)
+    is_last: bool = False
+    #: Whether the work was to measure a run's last model, and whether such work follows.
+    is_evaluation: bool = False
+    awaits_evaluation: bool = False
+
+
+class Trainer:
+    """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`. `clock` must be monotonic.
+
+    With a policy's file or a privacy limit, nothing leaves before the audit log has it. A result stays on the disk until the API has
+    answered, so that a restarted device sends the same bytes, unless its policy or its data have changed.
+    """
+
+    def __init__(
+        self,
+        api: DeviceApi,
+        data: DataFolder,
+        terms: Terms,
+        load: Load,
+        *,
+        folder: Path,
+        cores: int | None = None,
+        clock: Callable[[], float] = time.monotonic,
+        sleep: Callable[[float], None] = time.sleep,
+    ) -> None:
+        self._api, self._data, self.terms, self._clock, self._sleep = api, data, terms, clock, sleep
+        self._cores = cores
+        #: The last run of whose unmasked sums the owner was told.
+        self._warned_of = ""
+        self._folder, self._home = folder / "training" / terms.task, terms.home or folder
+        self._store, self._files = (
+            DurableFolder(self._folder),
+            KeptFiles(self._folder / "files", Disk(), api.transfers.download),
+        )
+        #: The files of the current ticket, by their SHA-256.
+        self._named: dict[str, TaskFile] = {}
+        delivery = Delivery(
+            lambda sha256: self._files.pieces(self._named.get(sha256) or undelivered(sha256)),
+            self._folder / layout.RUNNING,
+        )
+        self._turns = Turns(
+            self._store,
+            lambda file: self._files.read(self._named[file.sha256]),
+            load,
+            lambda _: delivery,
+            constant_box=True,
+        )
+        has_budget = terms.policy.max_epsilon is not None or terms.policy.max_example_epsilon is not None
+        self._budgets = DeviceLedger(folder, terms) if has_budget else None
+        self._ledger = self._budgets or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
+        if self._budgets is not None and terms.policy.max_example_epsilon is not None:
+            with usable(self._home):
+                self._budgets.adopt_log()
+
+    def describe_spending(self) -> str | None:
+        """Return a sentence about the spent privacy, if there is a limit. Raises `DeviceLedgerUnusable` if the ledger is damaged."""
+        with usable(self._home):
+            return None if self._budgets is None else self._budgets.summary()
+
+    def take_part(self, ticket: Ticket) -> Contribution:
+        """Do a ticket's work. A long network failure, or a round that ended early, is not an error. Failed work is handed back.
+
+        Raises:
+            DataFileInvalid: the folder's examples belong to another task.
+            DeviceRefused: the API no longer accepts this device.
+            DeviceLedgerUnusable: the ledger is damaged, or cannot be written.
+        """
+        try:
+            done = self._take_part(ticket)
+        except BaseException:  # also an interruption
+            self.hand_back(ticket)
+            raise
+        if done.state == "refused" and not done.is_evaluation:
+            self.hand_back(ticket)
+        return done
+
+    def hand_back(self, ticket: Ticket) -> None:
+        """Let another device have the ticket's seat. If that cannot be said, the missing heartbeats say it soon."""
+        with suppress(ApiUnavailable, ApiRefused, DeviceRefused):
+            self._api.heartbeat(ticket, has_stopped=True)
+
+    def _take_part(self, ticket: Ticket) -> Contribution:
+        done = Contribution(ticket.run_id, ticket.round, is_evaluation=ticket.is_evaluation)
+        terms = self._convert_ticket(ticket)
+        about = describe_work(secrets.token_hex(16), terms, ticket, None)
+        try:
+            self._check(ticket, terms)
+            with (
+                Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats,
+                libraries_limited_to(usable_cores(self._cores, self.terms.policy.cores)),
+            ):
+                self._work(ticket, terms, about, beats, done)
+        except ApiRefused as error:
+            done.state, done.reason = "late" if error.code == LATE else "refused", str(error)
+        except (ApiUnavailable, UpdateLate) as error:
+            done.state, done.reason = "late", str(error)
+        except (TicketDeclined, UpdateRefused, ProgramInvalid, DataInvalid, StrategyInvalid) as error:
+            done.state, done.reason = "refused", str(error)
+        except WorkRefused as refusal:
+            done.state, done.reason = "refused", self.terms.explain_refusal(refusal)
+            if self._ledger is not None:
+                with usable(self._home):
+                    self._ledger.refuse(self.terms.policy, about, done.reason, None)
+        except OSError as error:
+            done.state = "refused"
+            remedy = "the device needs its files, and a writable folder with free space"
+            done.reason = (
+                f"{error.filename or self._folder} cannot be used ({error.strerror}), so nothing was sent: {remedy}"
+            )
+        if done.is_evaluation and done.state == "refused":
+            with suppress(ApiUnavailable, ApiRefused):  # the run then waits for this device until its deadline
+                self._api.send_evaluation(ticket, None)
+        if done.state != "late":
+            self._store.forget(layout.OUTBOX)
+        done.notes += filter(None, [self.describe_spending()])
+        return done
+
+    def _convert_ticket(self, ticket: Ticket) -> SiteTerms:
+        """Return a ticket's work as a site would get it, without the request for metrics if the owner shares none."""
+        asked = ticket.measuring if self.terms.shares_metrics else None
+        terms = {name: value for name, value in asked or () if name in SiteTerms.model_fields}
+        work = "evaluate" if ticket.is_evaluation else "train"
+        return SiteTerms.model_validate(
+            terms | {"work": work, "task": ticket.task, "run_id": ticket.run_id, "round": ticket.round, "sites": ()}
+        )
+
+    def _check(self, ticket: Ticket, terms: SiteTerms) -> None:
+        """Raise `TicketDeclined` if the ticket requires what this device lacks, and `WorkRefused` if it lacks what its owner requires."""
+        if (lack := find_reason_to_decline(ticket.requires)) is not None:
+            raise TicketDeclined(lack)
+        if self.terms.home is None:
+            rules.check_work(self.terms.policy, terms, ticket, None, ())
+        else:
+            control = set(DurableFolder(self.terms.home).keys(layout.CONTROL))
+            rules.check_work(self.terms.policy, terms, ticket, hash_program(ticket), control)
+        rules.check_strategy_file(ticket, None if ticket.strategy is None else ticket.strategy.sha256)
+
+    def _work(
+        self, ticket: Ticket, terms: SiteTerms, about: AuditedWork, beats: Heartbeats, done: Contribution
+    ) -> None:
+        """Make the ticket's result unless it is stored, charge it, and send it."""
+        began, model = self._clock(), make_model_order(ticket, _by_hash)
+        is_masked = terms.masks is not None
+        if ticket.learner is not None and not ticket.is_evaluation:
+            is_masked = ticket.masks is not None and (is_masked or not terms.wants_metrics)
+            if ticket.masks is None and self._warned_of != ticket.run_id:
+                self._warned_of = ticket.run_id
+                done.notes.append(PLAIN_SUMS)
+        until, allowed = began + ticket.seconds, self.terms.make_rules(is_masked=is_masked)
+        # The files' URLs expire after this time; a later request with the same ticket returns new ones.
+        spec, base = self._retry_until(
+            min(until, began + limits.DOWNLOAD_SECONDS), lambda: self._download(ticket, model)
+        )
+        asked = ticket.measuring if self.terms.shares_metrics else None
+        self._data.refresh()  # the download may have taken long
+        rules.check_own_order(allowed, spec)
+        least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
+        if spec.reads_own_data:
+            examples = self._data.read_with_trainer(self._turns.program_of(model), ticket.client, least_tests)
+        else:
+            examples = self._data.examples(spec, least_tests)
+        if asked is not None and allowed.test_recent is not None:
+            examples = examples.keep_recent_tests(allowed.test_recent, allowed.min_group)
+        can_measure = asked is not None and examples.test_people >= (1 if spec.counts_own_data else allowed.min_group)
+        if ticket.is_evaluation and not can_measure:
+            raise TicketDeclined("this device has no test set whose metrics it shares")
+        terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
+        order = make_order(ticket.ticket, ticket.client, terms, model, until)
+        order = bind_to_data(bind_to_policy(order, self.terms.policy), self._data.sha256)
+
+        def take_turn() -> tuple[SiteOutput, bytes]:
+            done.num_examples = (
+                0 if ticket.is_evaluation or spec.counts_own_data else min(len(examples.x), ticket.max_examples)
+            )  # if it fails
+            output, update, state, done.num_examples, done.tested = self._turns.take(
+                order,
+                model,
+                base,
+                examples,
+                allowed,
+                hides_failures=self.terms.policy.max_epsilon is not None,
+                deadline=until,
+                clock=lambda: self._clock() if beats.refused is None else math.inf,
+                note=done.notes.append,
+            )
+            own = self._turns.state_of(order, model)
+            if (personal := own.own_model(spec, base, state)) is not None:
+                file = self._folder / own.save(personal)
+                done.notes += [f"this device's own model is {file}"] if ticket.last_update is None else []
+            return output, update
+
+        try:
+            output, update = self._release_result(order, spec, about, take_turn, done)
+        except UpdateLate as error:
+            raise beats.refused or error from None
+        finally:
+            with usable(self._home):
+                done.is_last = self._budgets is not None and self._budgets.is_spent_for(ticket, spec)
+        if not spec.counts_own_data:  # also for a stored result
+            done.tested = 0 if output.result.tally is None else len(examples.test_x)
+        elif terms.wants_metrics and output.result.tally is None:
+            can_measure, done.tested = False, 0
+        done.awaits_evaluation = can_measure and asked is not None and asked.is_last_round and not ticket.is_evaluation
+        done.seconds = self._clock() - began
+        self._retry_until(until, lambda: self._send(ticket, output, update, can_measure, done))
+
+    def _release_result(
+        self,
+        order: SiteOrder,
+        spec: TaskSpec,
+        about: AuditedWork,
+        make: Callable[[], tuple[SiteOutput, bytes]],
+        done: Contribution,
+    ) -> tuple[SiteOutput, bytes]:
+        """Return an order's result, the stored one or else a new one, after the ledger has recorded it.
+
+        With a policy's file, the ledger also records and charges work that ends without one.
+        """
+        result, policy = self._recover_result(order), self.terms.policy
+        if self._ledger is not None:
+            with usable(self._home):
+                self._ledger.admit(policy, order, spec, self._store)
+        try:
+            if result is None:
+                result = make()
+                with suppress(OSError):  # if the disk is full, a restarted device trains again
+                    write_output(self._store, order.result, *result)
+            else:
+                done.notes.append("this ticket's result was made before, and was offered again without training")
+            self._data.check_current()
+            if self._ledger is not None:
+                with usable(self._home):
+                    self._ledger.release(policy, order, spec, about, result[0])
+        except (WorkRefused, UpdateRefused, StrategyInvalid, DataInvalid) as error:
+            if self._ledger is None or self.terms.home is None:
+                raise
+            refusal = self.terms.explain_refusal(error) if isinstance(error, WorkRefused) else None
+            reason = refusal or "failed: the training has ended without an update"
+            record = AuditRecord(event="refused", policy=policy.sha256, about=about, reason=reason)
+            with usable(self._home):
+                has_begun = refusal is None or result is not None
+                self._ledger.withhold(policy, order, spec, record, has_begun=has_begun, result=result and result[0])
+            if refusal is None:
+                raise
+            raise TicketDeclined(refusal) from error
+        return result
+
+    def _download(self, ticket: Ticket, model: ModelOrder) -> tuple[TaskSpec, Tensors]:
+        """Get a ticket's files, and return the description of its program and its global model."""
+        files = [file for file in (ticket.program, ticket.spec, ticket.weights, ticket.strategy) if file is not None]
+        files += ticket.files
+        self._named = {file.sha256: file for file in files}
+        self._files.sweep(files)
+        spec, base = self._turns.program_of(model).spec, weights.decode_as_views(self._files.read(ticket.weights))
+        if ticket.strategy is not None:
+            self._files.read(ticket.strategy)
+        return spec, base
+
+    def _recover_result(self, order: SiteOrder) -> tuple[SiteOutput, bytes] | None:
+        """Return an order's result if it is intact. Otherwise remove all earlier results."""
+        with suppress(DataInvalid):
+            found = find_output(self._store, order.result)
+            sent = None if found is None else found[0].update
+            if found is not None and (sent is None or sent.sha256 == hashlib.sha256(found[1]).hexdigest()):
+                return found
+        self._store.forget(layout.OUTBOX)
+        return None
+
+    def _send(self, ticket: Ticket, output: SiteOutput, update: bytes, can_measure: bool, done: Contribution) -> None:
+        """Send a result. After a lost answer all steps are repeated: the API knows which are done."""
+        if output.update is None:
+            self._api.send_evaluation(ticket, output.result.tally)
+            return
+        is_timed = self.terms.home is None and not ticket.privacy and not ticket.settings.example_privacy
+        done.loss = output.update.loss
+        offer = UpdateOffer(
+            ticket=ticket.ticket,
+            num_examples=output.update.examples,
+            size=output.update.size,
+            sha256=output.update.sha256,
+            loss=done.loss,
+            train_metrics=output.update.train_metrics,
+            seconds=round(done.seconds, 3) if is_timed else None,
+            can_measure=can_measure,
+            tally=output.result.tally,
+        )
+        before = self._api.transfers.uploaded_bytes
+        try:
+            self._api.send_update(ticket, offer, update)
+        finally:
+            done.sent += self._api.transfers.uploaded_bytes - before
+
+    def _retry_until(self, until: float, ask: Callable[[], Result]) -> Result:
+        """Return the result of `ask`; retry while the network is down, and one last time at the end."""
+        pauses = Pauses(RETRY_SECONDS, LONGEST_PAUSE)
+        while True:
+            try:
+                return ask()
+            except ApiUnavailable:
+                left = until - self._clock()
+                if left <= 0:
+                    raise
+                self._sleep(min(pauses.after(answered=False), left))
+
+
+def _by_hash(file: TaskFile) -> StoredFile:
+    return StoredFile(key=file.sha256, sha256=file.sha256, size=file.size)

@@ -1,0 +1,131 @@
+"""Download and upload files over links that break. Devices, roll-outs and sites all use this."""
+
+import math
+import time
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device.http import Http
+from edgetrain.contracts import UpdateReply, Upload
+from edgetrain.errors import ApiUnavailable, TransferUnfinished
+from edgetrain.federated.headers import ByteSource
+
+PROGRESS_SECONDS: Final = 10
+#: S3's status for an upload to an existing name: the first upload arrived, but its answer was lost.
+STORED_BEFORE: Final = 412
+#: A part that cannot be sent is divided by this number.
+SHRINK: Final = 4
+
+
+class Transfers:
+    """One client's transfers. Each continues by itself while it makes progress, and raises `ApiUnavailable` when it makes none.
+
+    `say` gets a line about a long transfer from time to time. After the time `until`, a transfer raises `TransferUnfinished`.
+    """
+
+    def __init__(
+        self, http: Http, say: Callable[[str], None] = lambda _: None, clock: Callable[[], float] = time.time
+    ) -> None:
+        self._http, self._say, self._clock, self.until = http, say, clock, math.inf
+        self._part_bytes, self.uploaded_bytes = limits.TRANSFER_PART_BYTES, 0
+
+    def download(self, url: str, size: int, start: int = 0) -> Iterator[bytes]:
+        """Yield a file of `size` bytes from byte `start` on. The caller checks its size and its hash."""
+        report, done = self._progress("downloaded", size), start
+        while done < size:
+            before = done
+            try:
+                for piece in self._http.pieces(url, done):
+                    done += len(piece)
+                    yield piece
+                    report(done)
+            except TransferUnfinished:
+                raise
+            except ApiUnavailable:
+                if done == before:
+                    raise
+            else:
+                return
+
+    def upload(self, offer: Callable[[int], UpdateReply], update: ByteSource) -> None:
+        """Offer an update and upload what the API lacks, until it counts.
+
+        `offer` calls the API with the size of the parts that this link can carry.
+        """
+        report, reply, last_sent = self._progress("uploaded", update.size), offer(self._part_bytes), -1
+        setbacks = 0
+        while (upload := reply.upload) is not None:
+            offset = upload.parts[0].offset if upload.parts else 0
+            if offset <= last_sent:
+                setbacks, last_sent = setbacks + 1, -1
+            if setbacks > limits.UPLOAD_SETBACKS:
+                raise ApiUnavailable("the API did not find the uploaded update")
+            try:
+                self._send(upload, update, report)
+            except TransferUnfinished:
+                raise
+            except ApiUnavailable:
+                if not self._shrink_parts(upload, update.size):
+                    raise
+                report(offset)
+            else:
+                last_sent = offset
+            reply = offer(self._part_bytes)
+        if not reply.counted:
+            raise ApiUnavailable("the API did not find the uploaded update")
+
+    def _send(self, upload: Upload, update: ByteSource, report: Callable[[int], None]) -> None:
+        """Send the whole update, or the parts that the API names. The next parts are smaller if many broke, and larger if none did."""
+        if not upload.parts:
+            self.put(upload.url, upload.headers, _read(update, 0, update.size))
+            return
+        breaks = 0
+        for number, part in enumerate(upload.parts):
+            body = _read(update, part.offset, part.size)
+            try:
+                self.put(part.url, part.headers, body)
+            except ApiUnavailable:
+                breaks += 1
+                self.put(part.url, part.headers, body)
+            report(part.offset + part.size)
+            if breaks > 1 + number / SHRINK and self._part_bytes > limits.MIN_PART_BYTES:
+                self._part_bytes = max(self._part_bytes // 2, limits.MIN_PART_BYTES)
+                return
+        if not breaks and 2 * self._part_bytes < update.size:  # otherwise the API would want it whole
+            self._part_bytes = min(2 * self._part_bytes, limits.TRANSFER_PART_BYTES)
+
+    def _shrink_parts(self, failed: Upload, size: int) -> bool:
+        """Reduce the size of parts after a failed upload. Returns False if the size cannot be reduced."""
+        tried = failed.parts[0].size if failed.parts else size
+        smaller = max(min(tried, self._part_bytes) // SHRINK, limits.MIN_PART_BYTES)
+        is_smaller, self._part_bytes = smaller < min(tried, self._part_bytes), min(smaller, self._part_bytes)
+        return is_smaller
+
+    def put(self, url: str, headers: dict[str, str], body: bytes) -> None:
+        """Send bytes to a presigned URL, once."""
+        status = self._http.request("PUT", url, headers, body).status
+        if not 200 <= status < 300 and status != STORED_BEFORE:
+            raise ApiUnavailable(f"the upload failed with status {status}")
+        self.uploaded_bytes += len(body)
+
+    def _progress(self, verb: str, size: int) -> Callable[[int], None]:
+        """Return a callback for the number of transferred bytes. It prints the progress, and ends the transfer at the time `until`."""
+        said_at = self._clock()
+
+        def report(done: int) -> None:
+            nonlocal said_at
+            now = self._clock()
+            if done < size and (now >= self.until or now >= said_at + PROGRESS_SECONDS):
+                said_at, line = now, f"{verb} {done / 1e6:,.1f} of {size / 1e6:,.1f} MB"
+                self._say(line)
+                if now >= self.until:
+                    raise TransferUnfinished(f"{line}: the next attempt continues")
+
+        return report
+
+
+def _read(source: ByteSource, offset: int, size: int) -> bytes:
+    buffer = bytearray(size)
+    source.read_into(offset, memoryview(buffer))
+    return bytes(buffer)

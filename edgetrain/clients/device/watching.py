@@ -1,0 +1,217 @@
+"""Count a device's input and answers by day, tell its owner of a change, and prepare the parts that it may share (ADR 85)."""
+
+import secrets
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from pydantic import BaseModel, ValidationError
+
+from edgetrain import limits
+from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.sharing import Sharing
+from edgetrain.common.text.names import listed
+from edgetrain.contracts.drift import Counts, CountsPart, DriftState, Watch
+from edgetrain.errors import DataInvalid
+from edgetrain.federated.fleet.drift import advance_watch, find_outside
+from edgetrain.federated.fleet.drift_words import describe_drift
+from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, trim_counts
+
+STORE_SECONDS: Final = 60
+#: The running version, and the one to which it may return.
+MAX_VERSIONS: Final = 2
+#: Without a network, older parts are dropped.
+MAX_WAITING_PARTS: Final = 14
+UNUSUAL: Final = ("differs", "changed", "outside")
+
+
+class VersionCounts(BaseModel):
+    """What a device has counted with one version. Its `release` and its `reference` decide the bins."""
+
+    release: str
+    reference: Counts | None
+    watch: Watch
+    answered: int = 0
+    day_began_at: float | None = None
+    #: The latest answers, until they are enough to show values far outside. They then join `watch` and `unsent`.
+    latest: Counts | None = None
+    unsent: Counts | None = None
+    #: Whether parts were made since the last one that ended a day.
+    has_open_day: bool = False
+
+
+class StoredCounts(BaseModel):
+    """`counts.json`. `min_group` is that of the owner's choice to share, or None without that choice."""
+
+    min_group: int | None = None
+    versions: dict[int, VersionCounts] = {}
+    waiting: list[CountsPart] = []
+
+
+class Watcher:
+    """The counts of one task, which its `folder` keeps over a restart. One thread may count while another sends."""
+
+    def __init__(
+        self,
+        folder: Path,
+        disk: Disk,
+        say: Callable[[str], None],
+        *,
+        sharing: Sharing | None = None,
+        day_seconds: float = limits.COUNTED_DAY_SECONDS,
+        clock: Callable[[], float] = time.time,
+    ) -> None:
+        """Without `sharing`, no part is made. What was counted under another choice never leaves."""
+        self._file, self._disk, self._say = folder / "counts.json", disk, say
+        self.sharing, self._day_seconds, self._clock = sharing, day_seconds, clock
+        self._lock = threading.RLock()
+        self._told: dict[int, DriftState] = {}
+        self._state, self._failure = self._read(), ""
+        self._stored, self._stored_at = self._state.model_dump_json(), clock()
+        if (min_group := sharing.min_group if sharing else None) != self._state.min_group:
+            self._state.min_group, self._state.waiting = min_group, []
+            for own in self._state.versions.values():
+                self._add_latest(own)
+                own.unsent, own.has_open_day = None, False
+            self.store()
+
+    def count(self, running: Running, counts: Counts) -> None:
+        """Add some answers. If the latest ones are far outside the training data, they are judged at once, apart from earlier ones."""
+        with self._lock:
+            own, now = self._open_version(running), self._clock()
+            if self._is_day_over(own):
+                self._end_day(own)
+            if own.day_began_at is None:
+                own.day_began_at = now
+            own.answered += counts.answers
+            own.latest = latest = add_counts(own.latest, counts)
+            if latest.answers >= limits.MIN_COUNTED_ANSWERS:
+                if self._told.get(running.version) != "outside" and find_outside(latest):
+                    own.latest = None
+                    self._end_day(own)
+                    own.latest = latest
+                    self._end_day(own)
+                self._add_latest(own)
+            self._store_if_due()
+
+    def end_days(self, version: int | None, *, has_input_ended: bool = False) -> None:
+        """Judge the days that are over: by the clock, because another `version` runs, or because a large input has ended."""
+        with self._lock:
+            for number, own in self._state.versions.items():
+                is_batch = has_input_ended and _count_today(own) >= limits.MIN_BATCH_ANSWERS
+                if number != version or is_batch or self._is_day_over(own):
+                    self._end_day(own)
+            self._store_if_due()
+
+    def get_answered(self, version: int) -> int:
+        """Return the number of a version's answers, also those before a restart."""
+        own = self._state.versions.get(version)
+        return 0 if own is None else own.answered
+
+    def share_early(self) -> None:
+        """Make a part of what is unsent before its day ends, if that is enough. A roll-out's stage waits for it."""
+        with self._lock:
+            for own in self._state.versions.values():
+                self._make_part(own, ends_day=False)
+
+    def release_part(self) -> CountsPart | None:
+        """Return the oldest part that may leave. It is stored first, or a restart could put its answers into a second part."""
+        with self._lock:
+            if self.sharing is None or not self._state.waiting or not self.store():
+                return None
+            try:
+                return self._state.waiting[0] if self.sharing.release(self._state.waiting[0]) else None
+            except (OSError, DataInvalid) as error:
+                self._say(f"no counts are sent until the audit log can be written: {error}")
+                return None
+
+    def forget_part(self, part: CountsPart) -> None:
+        """Remove a part that the API has answered."""
+        with self._lock:
+            self._state.waiting = [one for one in self._state.waiting if one.id != part.id]
+
+    def store(self) -> bool:
+        """Write what has changed, and return whether the disk has it. A failure is reported once."""
+        with self._lock:
+            body, self._stored_at = self._state.model_dump_json(), self._clock()
+            try:
+                if body != self._stored:
+                    replace_file(self._disk, self._file, body.encode())
+            except OSError as error:
+                if self._failure != (failure := str(error.strerror or error)):
+                    self._say(f"cannot store the counts of answers, so they stay in memory: {failure}")
+                self._failure = failure
+                return False
+            self._stored, self._failure = body, ""
+            return True
+
+    def _store_if_due(self) -> None:
+        if abs(self._clock() - self._stored_at) >= STORE_SECONDS:
+            self.store()
+
+    def _read(self) -> StoredCounts:
+        try:
+            return StoredCounts.model_validate_json(self._file.read_bytes())
+        except FileNotFoundError:
+            return StoredCounts()
+        except (OSError, ValidationError):
+            self._say(f"{self._file} is damaged, so this device learns its usual input anew")
+            return StoredCounts()
+
+    def _open_version(self, running: Running) -> VersionCounts:
+        """Return a version's counts, and make them the newest. Those with other bins are dropped."""
+        state, number = self._state, running.version
+        reference = None if running.predictor.reference is None else running.predictor.reference.counts
+        own = state.versions.pop(number, None)
+        if own is not None and (own.release, own.reference is None) != (running.release, reference is None):
+            own, state.waiting = None, [part for part in state.waiting if part.version != number]
+        if own is None:
+            own = VersionCounts(release=running.release, reference=reference, watch=Watch(version=number))
+            if left_out := running.predictor.monitor.left_out:
+                self._say(
+                    f"version {number} has too many columns or labels to count all, so these are not watched: {listed(left_out)}"
+                )
+        state.versions = dict([*state.versions.items(), (number, own)][-MAX_VERSIONS:])
+        return own
+
+    def _is_day_over(self, own: VersionCounts) -> bool:
+        """Return whether a day's time has passed, or the clock was set back by as much."""
+        return own.day_began_at is not None and abs(self._clock() - own.day_began_at) >= self._day_seconds
+
+    def _add_latest(self, own: VersionCounts) -> None:
+        if own.latest is not None:
+            own.watch = advance_watch(own.watch, own.latest, None, ends_day=False)
+            if self.sharing is not None:
+                own.unsent = add_counts(own.unsent, own.latest)
+            own.latest = None
+
+    def _end_day(self, own: VersionCounts) -> None:
+        """Judge a day, unless it has too few answers, and tell the owner of a new state. An unusual one is repeated after a restart."""
+        if _count_today(own) < limits.MIN_COUNTED_ANSWERS:
+            return
+        self._add_latest(own)
+        was_unusual = own.watch.drift is not None and own.watch.drift.state in UNUSUAL
+        own.watch, own.day_began_at = advance_watch(own.watch, None, own.reference, ends_day=True), None
+        drift, version = own.watch.drift, own.watch.version
+        if drift is not None and drift.state != self._told.get(version):
+            self._told[version] = drift.state
+            if was_unusual or drift.state in UNUSUAL:
+                self._say(f"with version {version}, this device {describe_drift(drift)}")
+        self._make_part(own, ends_day=True)
+
+    def _make_part(self, own: VersionCounts, *, ends_day: bool) -> None:
+        """Move the unsent counts into a part. Too few stay for the next one."""
+        counts, sharing = None, self.sharing
+        if sharing is not None and own.unsent is not None and own.unsent.answers >= sharing.min_answers:
+            counts, own.unsent = trim_counts(hide_small_groups(own.unsent, sharing.min_group)), None
+        if counts is not None or (ends_day and own.has_open_day):
+            part = CountsPart(id=secrets.token_hex(16), version=own.watch.version, counts=counts, ends_day=ends_day)
+            self._state.waiting = [*self._state.waiting, part][-MAX_WAITING_PARTS:]
+            own.has_open_day = not ends_day
+
+
+def _count_today(own: VersionCounts) -> int:
+    return sum(counts.answers for counts in (own.watch.today, own.latest) if counts is not None)

@@ -1,0 +1,88 @@
+"""An owner's audit log, which is also its privacy ledger: each record has the totals, so writing one checks a budget atomically."""
+
+import hashlib
+import time
+from collections.abc import Callable, Iterator
+from datetime import UTC, datetime
+
+from edgetrain.clients.shared import layout
+from edgetrain.contracts import AuditRecord, Spent
+from edgetrain.errors import DataInvalid, WorkRefused
+from edgetrain.storage.base import ObjectStore, read_digested
+
+
+class AuditLog:
+    """The write-once records in a site's bucket or folder. It remembers the newest one that it has seen."""
+
+    def __init__(self, store: ObjectStore, clock: Callable[[], float] = time.time) -> None:
+        self._store, self._clock = store, clock
+        self._newest: tuple[AuditRecord, str] | None = None
+
+    def today(self) -> str:
+        """Return the date in UTC."""
+        return self._now()[:10]
+
+    def spent(self) -> Spent:
+        """Return the totals of the newest record."""
+        if self._newest is None or self._store.find(layout.record(self._newest[0].number + 1)) is not None:
+            self._newest = next(self._read(), None)
+        return Spent() if self._newest is None else self._newest[0].spent
+
+    def append(self, record: AuditRecord, charge: Callable[[Spent], Spent] | None = None) -> AuditRecord:
+        """Store a record after the newest one. `charge` returns its totals, or raises `WorkRefused`.
+
+        It first tries the place after the record that it remembers.
+        """
+        is_current = self._newest is None
+        if is_current:
+            self.spent()
+        while True:
+            number, digest, spent = (
+                (0, None, Spent())
+                if self._newest is None
+                else (self._newest[0].number, self._newest[1], self._newest[0].spent)
+            )
+            try:
+                spent = spent if charge is None else charge(spent)
+            except WorkRefused:
+                if is_current:
+                    raise
+            else:
+                placed = {"number": number + 1, "previous": digest, "at": self._now()}
+                fresh = record.model_copy(update={**placed, "spent": spent, "checksum": spent.checksum})
+                body = fresh.model_dump_json().encode()
+                if self._store.put_once(layout.record(fresh.number), body, content_type="application/json").created:
+                    self._newest = fresh, hashlib.sha256(body).hexdigest()
+                    return fresh
+            self._newest, is_current = next(self._read(), None), True
+
+    def records(self) -> Iterator[AuditRecord]:
+        """Yield the records, newest first.
+
+        Raises:
+            DataInvalid: one was changed or deleted.
+        """
+        later: AuditRecord | None = None
+        for record, digest in self._read():
+            if later is not None and (later.previous, later.number) != (digest, record.number + 1):
+                raise _make_chain_error(later)
+            yield (later := record)
+        if later is not None and later.previous is not None:
+            raise _make_chain_error(later)
+
+    def _read(self) -> Iterator[tuple[AuditRecord, str]]:
+        for key in self._store.keys(layout.AUDIT):
+            if key.endswith(".json"):  # in a folder, a record has another name until it is complete
+                record, digest = read_digested(self._store, key, AuditRecord)
+                if record.checksum not in (None, record.spent.checksum):
+                    raise DataInvalid(f"record {record.number} of the audit log was changed: restore {key}")
+                yield record, digest
+
+    def _now(self) -> str:
+        return datetime.fromtimestamp(self._clock(), UTC).isoformat(timespec="seconds")
+
+
+def _make_chain_error(later: AuditRecord) -> DataInvalid:
+    return DataInvalid(
+        f"record {later.number - 1} of the audit log was changed or deleted: restore {layout.record(later.number - 1)}"
+    )

@@ -1,0 +1,56 @@
+"""Store a strategy's state on a device or a site, and the client's own model if the run is personalised."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from edgetrain import keys
+from edgetrain.contracts import ClientSettings, CountedUpdate, TaskSpec
+from edgetrain.errors import ClientStateMissing
+from edgetrain.federated import weights
+from edgetrain.federated.strategies.client import ClientState, Tensors
+from edgetrain.federated.strategies.client_sides import create_client_side
+from edgetrain.models.runtime.client_side import own_weights
+from edgetrain.models.runtime.updates import TrainedUpdate
+from edgetrain.storage.client_states import ClientStates
+
+
+@dataclass(frozen=True)
+class StrategyStateFiles:
+    """The state for one piece of work. `last` is the client's last counted update, and `code` the source of a user's strategy."""
+
+    states: ClientStates
+    settings: ClientSettings
+    last: CountedUpdate | None
+    code: bytes
+    #: Not among peers: two sums that differ only in one site's state would show that site alone.
+    may_begin_anew: bool = True
+
+    def read(self, note: Callable[[str], None]) -> ClientState:
+        """Return the state to begin with. If it is lost, the client begins anew, and its owner gets a note.
+
+        Raises:
+            ClientStateMissing: it is lost, and the client may not begin anew.
+        """
+        try:
+            return self.states.read(self.last)
+        except ClientStateMissing as error:
+            if not self.may_begin_anew:
+                raise ClientStateMissing(
+                    f"{error}, and peers cannot begin anew alone: ask the operator for a new run"
+                ) from error
+            note(f"{error}: the strategy begins anew here")
+            return {}
+
+    def keep(self, round_number: int, update: TrainedUpdate) -> None:
+        """Store the state that goes with an update."""
+        if self.settings.has_state:
+            self.states.keep(round_number, update.body, update.state, self.last)
+
+    def own_model(self, spec: TaskSpec, model: Tensors, state: ClientState) -> Tensors | None:
+        """Return the client's own weights for a global model; None if the run is not personalised."""
+        client_side = create_client_side(self.settings, self.code) if self.settings.is_personal else None
+        return None if client_side is None else own_weights(client_side, spec, model, state)
+
+    def save(self, own: Tensors) -> str:
+        """Store the client's own weights for its owner, and return their key."""
+        return self.states.store.put(keys.own_model(self.states.client, self.states.run_id), weights.encode(own)).key

@@ -1,0 +1,164 @@
+"""Read the files of a site or a device with its owner's settings, and name the options of `open_folder` as such settings."""
+
+from collections.abc import Mapping
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.text.option_groups import INPUT_OPTIONS
+from edgetrain.common.text.option_words import Words, as_flag
+from edgetrain.contracts import SiteData, TaskSpec
+from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut
+from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task, read_client
+from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
+from edgetrain.datasets.own_reading import read_own
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.errors import DataFileInvalid, DataInvalid
+from edgetrain.inputs.base import FileFormat
+from edgetrain.inputs.registry import list_owner_formats, list_readers
+from edgetrain.inputs.tables.reading import DECIMAL_MARKS, Reading
+from edgetrain.inputs.tables.sheets import PARQUET
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.models.runtime.own_data import Reader
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+
+ALWAYS: Final = ("format", "test_share", "test_by")
+#: The settings that apply if a trainer reads the files itself.
+WITH_READ: Final = ("test_share", "test_by", "test_last")
+#: Options whose settings have another name, or need a value.
+SETTING_BY_OPTION: Final[Mapping[str, str]] = {
+    "header": "header = true",
+    "no_header": "header = false",
+    "test_last": "test_last = true",
+}
+
+
+def format_as_setting(name: str, value: str) -> str:
+    """Return an option as a site's policy has it: `totals = "skip"`."""
+    if name in list_owner_formats():
+        return f'format = "{name}"'
+    if name in SETTING_BY_OPTION or name not in SiteData.model_fields:
+        return SETTING_BY_OPTION.get(name) or as_flag(name, value)
+    return f'{name} = "{value}"' if value else name
+
+
+def make_hold_out(options: SiteData) -> HoldOut:
+    """Return the owner's choice of test examples."""
+    return (HoldOut if options.test_by == "position" else StableHoldOut)(options.test_share, last=options.test_last)
+
+
+def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
+    """Open a folder as the data of one client.
+
+    Raises:
+        DataFileInvalid: it does not exist.
+    """
+    reading = Reading(
+        encoding=options.encoding,
+        header=options.header,
+        totals=options.totals,
+        missing=options.missing,
+        day_first=options.day_first,
+        decimal=DECIMAL_MARKS.get(options.decimal_mark),
+        rename_columns=options.rename_columns or {},
+        rename_values=options.rename_values or {},
+    )
+    return open_folder(
+        path,
+        FolderOptions(
+            format=options.format,
+            owner=client,
+            skips_new_classes=True,
+            hold_out=make_hold_out(options),
+            has_share=options.test_share != SiteData().test_share,
+            input_options=options.model_dump(include={*INPUT_OPTIONS}),
+            tables=TableOptions(
+                reading,
+                options.label_column,
+                ignored=options.ignore_column,
+                person_column=options.person_column,
+            ),
+        ),
+    )
+
+
+def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) -> ClientExamples:
+    """Read all files below a folder as the examples of a site, and hold out its test set. Raises as `read_opened_examples` does."""
+    with for_the_owner(format_as_setting):
+        opened = open_owner_folder(folder, options, client)
+        if opened.format(make_reader_task(spec)) == "csv":
+            _check_parquet(opened)
+    return read_opened_examples(opened, spec, options, format_as_setting)
+
+
+def read_by_trainer(
+    folder: Path, program: Program, client: str, options: SiteData, words: Words = format_as_setting
+) -> ClientExamples:
+    """Read a folder with the trainer's own `read`. The caller has checked that its code is allowed.
+
+    Raises:
+        DataFileInvalid: `read` fails, or a setting cannot be applied. The message may quote the files, so it is only for the owner.
+        DataInvalid: the program is not a trainer.
+    """
+    if not isinstance(program, SelfTrainingProgram):
+        raise DataInvalid(f"task {program.spec.task} has no trainer: expected one with `read`")
+    check_own_settings(options)
+    with for_the_owner(words):
+        return read_own(
+            program, folder, Reader(client), make_hold_out(options), has_share=bool(_list_given_settings(options))
+        )
+
+
+def check_own_settings(options: SiteData) -> None:
+    """Raise `DataFileInvalid` for a setting that has no effect on a trainer's own `read`."""
+    if unused := [name for name in _list_given_settings(options) if name not in WITH_READ]:
+        raise DataFileInvalid(
+            f"{unused[0]} is set, but the task's trainer reads the files itself, so it has no effect: remove it, and leave in the folder "
+            "only what the code may see"
+        )
+
+
+def read_opened_examples(folder: Folder, spec: TaskSpec, options: SiteData, words: Words) -> ClientExamples:
+    """Read a folder that was opened with these settings.
+
+    Raises:
+        DataFileInvalid: the files or the settings do not fit the task. The message may quote the files, so it is only for the owner.
+    """
+    with for_the_owner(words):
+        task = make_reader_task(spec)
+        _check_settings(folder.choose_kind(task).get_format(folder.format(task)), options)
+    return read_client(folder, spec, words)
+
+
+def _list_given_settings(options: SiteData) -> list[str]:
+    return [name for name, value in options if value != SiteData.model_fields[name].default]
+
+
+def _check_settings(chosen: FileFormat, options: SiteData) -> None:
+    for name in _list_given_settings(options):
+        if name not in {*ALWAYS, *chosen.policy_settings}:
+            data = chosen.contents if len(list_readers(chosen.name)) > 1 else f"data in the format {chosen.name}"
+            raise DataFileInvalid(f"{name} is set, but {data} have no such setting: remove it")
+
+
+def _check_parquet(folder: Folder) -> None:
+    """Refuse Parquet files if their reader is missing. It is too large for a site's function."""
+    for path in () if find_spec("pyarrow") else folder.files:
+        if path.suffix.lower() in ENDINGS:
+            with path.open("rb") as opened:
+                if opened.read(len(PARQUET)) == PARQUET:
+                    raise DataFileInvalid(
+                        f"{path} is a Parquet file, which needs pyarrow: on a server or a device run `pip install pyarrow`; "
+                        'in an AWS account set instance_type and requirements = ["pyarrow"] in the policy; or save the table as CSV'
+                    )
+
+
+def open_tables(path: Path, options: SiteData, client: str) -> Tables:
+    """Return the tables below a folder.
+
+    Raises:
+        DataFileInvalid: the folder has no table, or it has a Parquet file and pyarrow is missing.
+    """
+    folder = open_owner_folder(path, options, client)
+    _check_parquet(folder)
+    return folder.tables

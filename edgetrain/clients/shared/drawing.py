@@ -1,0 +1,126 @@
+"""Draw the examples of an owner's training, and their order, so that the operator cannot single out a row or a person (docs/adr/0047)."""
+
+import hmac
+import secrets
+from collections.abc import Callable
+from functools import partial
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.clients.shared import layout
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import ClientSettings, ModelOrder, RoundTerms, TaskPolicy, TaskSpec
+from edgetrain.datasets.client_parts import take_rows
+from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.errors import DataInvalid, WorkRefused
+from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.models.runtime.private_steps import secret_draws
+from edgetrain.models.runtime.steps import DeclaredSize, EvenBatches, Rows
+from edgetrain.models.runtime.updates import OwnChoices, sample_for
+from edgetrain.storage.base import ObjectStore
+
+SECRET_BYTES: Final = 32
+
+
+class TrainingSample(NamedTuple):
+    """The examples of a round. `persons` says whose they are, if several may be of one person."""
+
+    x: Inputs
+    y: dict[str, Array]
+    persons: Array | None
+    choices: OwnChoices
+
+
+class SecretOrder:
+    """Random numbers that only an owner knows. Their secret is created on first use, where the courier cannot read it."""
+
+    def __init__(self, store: ObjectStore) -> None:
+        self._store, self._secret = store, b""
+
+    def draws(self, model: ModelOrder) -> np.random.Generator:
+        """Return numbers that are the same only for the same training: its run, round, program, weights and settings.
+
+        Raises:
+            DataInvalid: the secret is damaged.
+        """
+        if len(self._secret) != SECRET_BYTES:
+            self._store.put_once(layout.ORDER_SECRET, secrets.token_bytes(SECRET_BYTES))
+            self._secret = self._store.get(layout.ORDER_SECRET)
+        if len(self._secret) != SECRET_BYTES:
+            raise DataInvalid(f"{layout.ORDER_SECRET} is damaged: delete it, and a new one is created")
+        terms = model.terms.model_dump_json(include={"run_id", "round", "seed", "settings", "max_examples"})
+        work = "\n".join([terms, model.program.sha256, model.spec.sha256, model.weights_sha256])
+        return np.random.default_rng(int.from_bytes(hmac.digest(self._secret, work.encode(), "sha256")))
+
+
+def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
+    """Return the fewest examples of a batch: `min_group`, unless the task that the owner has approved has smaller batches."""
+    return min(rules.min_group, spec.client.batch_size) if spec.learner is None else rules.min_group
+
+
+def draw_row_per_person(persons: Array) -> Rows:
+    """Return one secretly drawn row of each person. No person's draw depends on another person's rows."""
+    rows = secret_draws().permutation(len(persons))
+    return np.sort(rows[np.unique(persons[rows], return_index=True)[1]])
+
+
+def draw_training_sample(
+    terms: RoundTerms,
+    examples: ClientExamples,
+    rules: TaskPolicy,
+    spec: TaskSpec,
+    own_draws: Callable[[], np.random.Generator],
+) -> TrainingSample:
+    """Return what a round trains on. `own_draws` is called only if the order is secret."""
+    if terms.settings.example_privacy is not None:
+        return _draw_for_dp_sgd(terms, examples, rules.declared_examples)
+    count = len(examples.x)
+    if rules.order == "seed":
+        rows = sample_for(terms, count)
+        return _take_rows(examples, rows, OwnChoices(min(count, terms.max_examples)))
+    draws, least = own_draws(), get_min_batch_size(rules, spec)
+    # A sample that lacks only a few rows would differ from all rows by just these.
+    size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
+    # A task's own trainer may ignore the batches, and take the rows as they come. One with `read` gets its object as it is.
+    is_shuffled = spec.trainer is not None and not spec.reads_own_data
+    rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
+    return _take_rows(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
+
+
+def check_sample(x: Inputs, count: int) -> None:
+    """Raise `WorkRefused` if `x` is a sample of `count` examples that cannot be taken."""
+    if isinstance(x, OwnData) and len(x) < count and not x.is_divisible:
+        raise WorkRefused(
+            f"the round accepts fewer than the {count:,} examples, and what the trainer's read returns is not indexed by number: "
+            "ask the operator for a higher --max-device-examples",
+            code="data",
+        )
+
+
+def _draw_for_dp_sgd(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> TrainingSample:
+    """Return one row of each person, so that the epsilon of an example is that of a person.
+
+    Above `max_examples`, the sampling rate is lowered. In a sample of a fixed size, one more person would push out another.
+    With a `declared` number of examples, nothing but the noisy sums depends on the true one.
+    """
+    rows = None if examples.persons is None else draw_row_per_person(examples.persons)
+    count = declared or len(examples.x if rows is None else rows)
+    counted = min(count, terms.max_examples)
+    return _take_rows(
+        examples, rows, OwnChoices(counted, changed=partial(_lower_sampling_rate, count=count, share=counted / count))
+    )
+
+
+def _lower_sampling_rate(settings: ClientSettings, count: int, share: float) -> ClientSettings:
+    """Return the settings of DP-SGD for `count` examples, at this share of its sampling rate."""
+    privacy = settings.example_privacy
+    lower = privacy and privacy.model_copy(update={"sampling_rate": privacy.sampling_rate * share})
+    return DeclaredSize.model_construct(**(dict(settings) | {"example_privacy": lower, "examples": count}))
+
+
+def _take_rows(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> TrainingSample:
+    if rows is None:  # the same arrays, whose frozen features the program has kept
+        return TrainingSample(examples.x, examples.y, examples.persons, choices)
+    y = {name: values[rows] for name, values in examples.y.items()}
+    return TrainingSample(examples.x[rows], y, take_rows(examples.persons, rows), choices)

@@ -1,0 +1,106 @@
+"""The keys in a site's bucket or folder, and in a device's.
+
+Grants are by these prefixes (`edgetrain.deployment.constructs.sites.construct`).
+"""
+
+from typing import Final
+
+from edgetrain import keys
+
+#: The site's private key and enrolment. Only the courier reads them.
+IDENTITY: Final = "identity/"
+#: What the owner changes without a deployment.
+CONTROL: Final = "control/"
+#: From the courier to the function that trains, and back.
+INBOX, OUTBOX = "inbox/", "outbox/"
+#: Write-once records of all events; and sentences that may quote the data, which only the owner reads.
+AUDIT, NOTES = "audit/", "notes/"
+WAKES: Final = "wakes/"
+#: On a device or a server: the folder with a running trainer's copy of its files.
+RUNNING: Final = "running"
+#: Prefixes whose objects are of no use once a round is over.
+TEMPORARY: Final = (INBOX, OUTBOX, WAKES)
+
+KEY_FILE: Final = f"{IDENTITY}key.pem"
+PEER_KEY_FILE: Final = f"{IDENTITY}peer.key"
+ENROLMENT: Final = f"{IDENTITY}site.json"
+DECLARATION: Final = f"{IDENTITY}declared.json"
+#: Decides the order of the examples. Only the part that trains reads it.
+ORDER_SECRET: Final = f"{keys.STATES_PREFIX}order.secret"
+#: On a server: the attempts that the worker has got, and that the audit log may lack.
+UNSETTLED: Final = f"{INBOX}unsettled/"
+PARTS: Final = f"{INBOX}parts/"
+APPROVALS: Final = f"{CONTROL}programs/"
+PAUSED: Final = f"{CONTROL}paused"
+#: Records and wake-ups are named by this number less their own, so that a listing begins with the newest.
+LAST_NUMBER: Final = 10**12 - 1
+
+
+def approval(task: str, program: str) -> str:
+    """Return the key whose object says that the owner has approved a program."""
+    return f"{APPROVALS}{task}/{program}"
+
+
+def order(attempt: str) -> str:
+    """Return the key of the work for the function that trains."""
+    return f"{INBOX}{attempt}"
+
+
+def copied(day: str, sha256: str) -> str:
+    """Return the key of a file from the operator. Each day has its own copy, so that none expires while it is in use."""
+    return f"{INBOX}{day}/{sha256}"
+
+
+def trainer_files(day: str) -> str:
+    """Return the prefix of the files that trainers name, and that were copied on a day. Their SHA-256 follows it."""
+    return f"{INBOX}{day}/files/"
+
+
+def parts(sha256: str) -> str:
+    """Return the prefix of what has arrived of a large file."""
+    return f"{PARTS}{sha256}/"
+
+
+def output(name: str) -> str:
+    """Return the key of a result, or of an attempt's refusal."""
+    return f"{OUTBOX}{name}"
+
+
+def begun(attempt: str) -> str:
+    """Return the key whose object says that an attempt has got beyond reading the files, to work that a budget covers."""
+    return f"{OUTBOX}{attempt}-begun"
+
+
+def confirmed(attempt: str) -> str:
+    """Return the key whose object names the result of an attempt that has found an earlier one under its order's name."""
+    return f"{OUTBOX}{attempt}-result"
+
+
+def notes(attempt: str) -> str:
+    """Return the key of the owner's notes about an attempt."""
+    return f"{NOTES}{attempt}.json"
+
+
+def comparison(attempt: str) -> str:
+    """Return the key of the notes that compare a run's model with one of the site's own."""
+    return f"{NOTES}{attempt}-alone.json"
+
+
+def record(number: int) -> str:
+    """Return the key of a record of the audit log."""
+    return f"{AUDIT}{LAST_NUMBER - number:012d}.json"
+
+
+def used_masks(context: str) -> str:
+    """Return the key whose object names the only result that the masks of a context cover. It is listed after all records."""
+    return f"{AUDIT}masks/{context}"
+
+
+def masked_update(sha256: str) -> str:
+    """Return the key whose object has the context of an update, with which a strategy's state goes."""
+    return f"{AUDIT}updates/{sha256}"
+
+
+def wake(day: str, number: int) -> str:
+    """Return the key that counts a wake-up."""
+    return f"{WAKES}{day}/{LAST_NUMBER - number:012d}"

@@ -1,0 +1,136 @@
+"""Charge work to the audit log, which is the only privacy ledger of a site or a device. Nothing may leave before it is recorded."""
+
+import hashlib
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from edgetrain.clients.shared import layout, rules
+from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.contracts import AuditedWork, AuditRecord, SiteOrder, SiteOutput, SitePolicy, SiteResult, Spent, TaskSpec
+from edgetrain.errors import WorkRefused
+from edgetrain.storage.base import ObjectStore
+
+#: Results that the ledger remembers, and the hex digits by which it knows them.
+RECENT: Final = 16
+DIGITS: Final = 24
+
+
+class Ledger:
+    """The budgets in an audit log. `spec` describes the program of an order, if it has one."""
+
+    #: False for a device without a policy's file, which runs any program.
+    checks_programs = True
+
+    def __init__(self, store: ObjectStore, clock: Callable[[], float] = time.time) -> None:
+        self._store, self.log = store, AuditLog(store, clock)
+
+    def spent(self) -> Spent:
+        """Return the totals."""
+        return self.log.spent()
+
+    def admit(self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, outbox: ObjectStore) -> bool:
+        """Return whether an order's result is charged already, and still in the `outbox`.
+
+        Raises:
+            WorkRefused: it is not, and the budgets have no room for it.
+        """
+        spent = self.spent()
+        if order.result[:DIGITS] in spent.recent and outbox.find(layout.output(order.result)) is not None:
+            return True
+        self._charge(policy, order, spec, None, spent)
+        return False
+
+    def release(
+        self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, about: AuditedWork, output: SiteOutput
+    ) -> None:
+        """Record and charge an output that is about to leave.
+
+        Raises:
+            WorkRefused: the budgets have no room for it, or the owner has paused the work or withdrawn its program meanwhile.
+        """
+        self.check_allowed(policy, about)
+        record = AuditRecord(event="sent", policy=policy.sha256, about=about, output=output)
+        self._append(record, partial(self._charge, policy, order, spec, output))
+
+    def check_allowed(self, policy: SitePolicy, about: AuditedWork) -> None:
+        """Raise `WorkRefused` if the owner has paused the work, or has withdrawn its program."""
+        control = set(self._store.keys(layout.CONTROL))
+        allowed = rules.require_task_policy(policy, about.task, control)
+        if self.checks_programs and about.program is not None:
+            rules.check_program(allowed, about.task, about.program, control)
+
+    def withhold(
+        self,
+        policy: SitePolicy,
+        order: SiteOrder,
+        spec: TaskSpec | None,
+        record: AuditRecord,
+        *,
+        has_begun: bool,
+        result: SiteOutput | None = None,
+    ) -> SiteOutput | None:
+        """Record and charge work that had access to the data, but whose `result`, if it has one, does not leave now.
+
+        The budgets pay for it if it `has_begun` what they cover. A result that is sent later is not charged again.
+
+        Returns:
+            The `record`'s output; or if the limits have no room, their own refusal, which does not depend on how the work ended.
+        """
+        attempt, task = (record.about.attempt if record.about else "")[:DIGITS], order.terms.task
+
+        def count_only(spent: Spent) -> Spent:
+            return (
+                spent
+                if attempt in spent.recent
+                else _remember_result(rules.count_work(spent, self.log.today(), task), attempt)
+            )
+
+        def charge_in_full(spent: Spent) -> Spent:
+            if attempt in spent.recent:
+                return spent
+            rules.require_task_policy(policy, task, ())
+            if result is not None:
+                return _remember_result(self._charge(policy, order, spec, result, spent), attempt)
+            charged = self._charge(policy, order.model_copy(update={"result": attempt}), spec, None, spent)
+            return charged.model_copy(update={"sums": spent.sums})  # no sum has an update of it
+
+        if has_begun:
+            try:
+                return self._append(record.model_copy(update={"charged": "budget"}), charge_in_full).output
+            except WorkRefused as refusal:
+                output = record.output and SiteOutput(result=SiteResult(refusal=refusal.code))
+                record = record.model_copy(update={"output": output, "reason": str(refusal)})
+        return self._append(record.model_copy(update={"charged": "work"}), count_only).output
+
+    def has_charged(self, name: str) -> bool:
+        """Return whether one of the latest records has charged the attempt or the result with this name."""
+        return name[:DIGITS] in self.spent().recent
+
+    def refuse(self, policy: SitePolicy, about: AuditedWork | None, reason: str, output: SiteOutput | None) -> None:
+        """Record a refusal, with the `output` that tells the operator."""
+        self.log.append(
+            AuditRecord(event="refused", policy=policy.sha256, about=about, output=output, reason=reason or None)
+        )
+
+    def _append(self, record: AuditRecord, charge: Callable[[Spent], Spent]) -> AuditRecord:
+        return self.log.append(record, charge)
+
+    def _charge(
+        self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
+    ) -> Spent:
+        """Return the totals after an order's output. The same bytes are charged once."""
+        name, model = order.result[:DIGITS], order.model if order.terms.work == "train" else None
+        digest = "" if output is None else hashlib.sha256(output.model_dump_json().encode()).hexdigest()[:DIGITS]
+        if spent.recent.get(name) == digest:
+            return spent
+        update = None if model is None or spec is None else (model.terms, spec)
+        charged = rules.charge_work(policy, spent, self.log.today(), order.terms.task, update)
+        if spec is not None:
+            charged = rules.charge_metrics(policy, charged, order.terms, spec)
+        return _remember_result(charged, name, digest)
+
+
+def _remember_result(spent: Spent, name: str, digest: str = "") -> Spent:
+    return spent.model_copy(update={"recent": dict([*spent.recent.items(), (name, digest)][-RECENT:])})

@@ -1,0 +1,67 @@
+"""Bind a stored result to the policy and the data that made it, so that it leaves under no others. Sites and devices share this."""
+
+import hashlib
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from edgetrain.clients.shared.rules import choose_metrics_noise
+from edgetrain.common.text.folders import files_below
+from edgetrain.contracts import SiteOrder, SitePolicy
+from edgetrain.errors import WorkRefused
+
+#: A task's settings that say only whether work is allowed, and not what its result has.
+CHECKED_FOR_EACH_TICKET: Final = {"programs", "strategies", "trainers", "mask_keeper", "min_sites", "rounds_per_day"}
+
+
+class FileVersion(NamedTuple):
+    """A file's size in bytes, and the time of its last change in nanoseconds."""
+
+    size: int
+    changed_at: int
+
+
+Versions = Mapping[Path, FileVersion]
+
+
+def bind_to_policy(order: SiteOrder, policy: SitePolicy) -> SiteOrder:
+    """Return the order with a name for its result that changes with each rule about the result's content."""
+    rules = policy.tasks[order.terms.task].model_dump_json(exclude=CHECKED_FOR_EACH_TICKET, exclude_defaults=True)
+    return _rename_result(order, rules, repr(choose_metrics_noise(policy, order.terms)))
+
+
+def bind_to_data(order: SiteOrder, data_sha256: str) -> SiteOrder:
+    """Return the order with a name for its result that changes with the data's files."""
+    return _rename_result(order, data_sha256)
+
+
+def list_versions(place: Path) -> dict[Path, FileVersion]:
+    """Return the version of a file, or of each visible file below a folder."""
+    versions = {}
+    for path in files_below(place) if place.is_dir() else [place]:
+        try:
+            status = path.stat()
+        except FileNotFoundError:  # deleted meanwhile
+            continue
+        versions[path] = FileVersion(status.st_size, status.st_mtime_ns)
+    return versions
+
+
+def hash_versions(versions: Versions) -> str:
+    """Return a SHA-256 that changes when a file is added, changed or deleted."""
+    return hashlib.sha256(
+        repr(sorted((str(path), *version) for path, version in versions.items())).encode()
+    ).hexdigest()
+
+
+def check_nothing_removed(before: Versions, now: Versions) -> None:
+    """Raise `WorkRefused` if a file that some work has read is gone or shorter. Files may grow meanwhile, as a sensor's do."""
+    if any(path not in now or now[path].size < version.size for path, version in before.items()):
+        raise WorkRefused(
+            "a file was deleted or shortened after it had been read, so the result does not leave: the next work reads the files anew",
+            code="data",
+        )
+
+
+def _rename_result(order: SiteOrder, *parts: str) -> SiteOrder:
+    return order.model_copy(update={"result": hashlib.sha256("\n".join([order.result, *parts]).encode()).hexdigest()})

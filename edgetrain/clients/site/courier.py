@@ -1,0 +1,288 @@
+"""The part of a site that speaks to the operator: it asks for work, applies the policy, and sends the results. It cannot read data."""
+
+import math
+import secrets
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TypeVar
+
+from edgetrain import limits
+from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.http import Http
+from edgetrain.clients.device.transfers import Transfers
+from edgetrain.clients.shared import layout, rules
+from edgetrain.clients.shared.handing_over import (
+    describe_work,
+    encode_header,
+    hash_program,
+    make_model_order,
+    make_order,
+    open_order,
+    open_output,
+    open_result,
+    parse_spec,
+)
+from edgetrain.clients.shared.ledger import Ledger
+from edgetrain.clients.shared.results import bind_to_policy
+from edgetrain.clients.site import membership, peers
+from edgetrain.clients.site.declaring import Declaring
+from edgetrain.clients.site.downloads import Downloads
+from edgetrain.clients.site.trainer_files import copy_files
+from edgetrain.contracts import (
+    Asked,
+    AuditedWork,
+    AuditRecord,
+    ModelOrder,
+    SiteAnswer,
+    SiteOrder,
+    SiteOutput,
+    SitePolicy,
+    SiteResult,
+    SiteStep,
+    SiteTicket,
+    StoredFile,
+    TaskFile,
+    TaskSpec,
+    UpdateOffer,
+)
+from edgetrain.contracts.records import REFUSAL_CHARACTERS
+from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
+from edgetrain.federated.headers import ByteSource
+from edgetrain.federated.protocol.features import find_reason_to_decline
+from edgetrain.storage.base import ObjectStore
+
+Result = TypeVar("Result")
+
+
+class Courier:
+    """Its steps can be repeated. They raise `ApiUnavailable` or `TransientError` if that may help.
+
+    It remembers what it has read or written, so that a warm function needs few requests.
+    """
+
+    def __init__(
+        self,
+        store: ObjectStore,
+        http: Http,
+        clock: Callable[[], float] = time.time,
+        say: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._transfers = Transfers(http, say, clock)
+        self._downloads = Downloads(store, self._transfers, clock)
+        self._store, self._http, self._clock, self._ledger = store, http, clock, Ledger(store, clock)
+        self._declaring = Declaring(store, self._ledger.spent)
+        self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
+        self._last: tuple[str, SiteOrder] | None = None
+        #: The keys of the last program's files, and its description.
+        self._program: tuple[tuple[str, str], TaskSpec] | None = None
+
+    def serve(self, request: SiteStep, until: float = math.inf) -> Asked:
+        """Do one step of the courier's function. A transfer that is not done at the time `until` raises `TransferUnfinished`."""
+        policy, self._transfers.until = request.policy, until
+        if request.step == "ask":
+            return self.ask(policy, request.run_id)
+        if request.step == "key":
+            return Asked(key=peers.public_key(self._store))
+        if request.step == "renew":
+            return Asked(key=peers.renew_key(self._store, policy))
+        if request.step == "send":
+            self.send(policy, request.attempt or "")
+        elif request.step == "fail":
+            self.give_up(policy, request.run_id, request.attempt)
+        elif request.step == "join":
+            membership.join(self._store, self._http, policy, request.code or "", request.wake)
+            self._apis = {}
+            self._declare(policy, again=True)
+        else:
+            membership.leave(self._store, self._http, policy)
+        return Asked()
+
+    def ask(self, policy: SitePolicy, run_id: str | None) -> Asked:
+        """Get the site's work in a run, or in any. Refuse it, or store its order and its files."""
+        self._declare(policy)
+        try:
+            ticket = self._call(policy, lambda api: api.site_work(run_id))
+        except WorkUnknown as unknown:
+            answer = SiteAnswer(run_id=unknown.run_id, ticket=unknown.ticket, result=SiteResult(refusal="version"))
+            reason = f"run {unknown.run_id}: {unknown}"[:REFUSAL_CHARACTERS]
+            self._ledger.refuse(policy, None, reason, SiteOutput(result=answer.result))
+            self._call(policy, lambda api: api.site_answer(answer))
+            return Asked()
+        if ticket is None:
+            return Asked()
+        attempt, deadline, training = secrets.token_hex(16), self._clock() + ticket.seconds, ticket.training
+        try:
+            order = self._admitted(policy, ticket, deadline)
+        except WorkRefused as refusal:
+            # The owner may want to look at a new program.
+            spec = self._copy(training.spec) if training is not None and refusal.code == "program" else None
+            self._refuse(policy, ticket.ticket, describe_work(attempt, ticket.terms, training, spec), refusal)
+            return Asked()
+        if training is None or (order.is_done and ticket.terms.alone is None):
+            self._store.put_once(layout.order(attempt), encode_header(order))
+        else:
+            self._downloads.store(layout.order(attempt), training.weights, encode_header(order))
+        self._last = attempt, order
+        seconds = int(min(ticket.seconds, limits.MAX_DEVICE_WAIT_SECONDS)) + limits.SITE_JOB_SLACK_SECONDS
+        return Asked(attempt=attempt, compares=ticket.terms.alone is not None, seconds=seconds)
+
+    def send(self, policy: SitePolicy, attempt: str) -> None:
+        """Record an attempt's result in the audit log, and then send it. Without a result, the work has failed."""
+        order = (
+            self._last[1] if self._last is not None and self._last[0] == attempt else open_order(self._store, attempt)
+        )
+        ticket, model = order.ticket, order.model
+        about = describe_work(attempt, order.terms, model, None if model is None else model.spec)
+        order, found = open_result(self._store, order, attempt)
+        found = found or open_output(self._store, attempt)
+        try:
+            # The owner's changes hide how the work has ended, and leave its masks unused.
+            if found is None or found[0].result.refusal is not None or order.peers is not None:
+                self._ledger.check_allowed(policy, about)
+            if found is None:
+                raise WorkRefused(
+                    "the work has ended without a result: it may need more memory_mb, or an instance_type"
+                    if policy.instance_type is None
+                    else "the job has ended without a result: it may need a quota for its instance_type, a larger one, or a run with a "
+                    "longer --device-wait (docs/sites.md#long-work-at-a-site)",
+                    code="failed",
+                )
+            output, update = found
+            if output.result.refusal is not None:
+                raise WorkRefused("", code=output.result.refusal)
+            peers.use_masks(self._store, order, output)
+            self._ledger.release(policy, order, self._spec_of(model), about, output)
+        except WorkRefused as refusal:
+            told = SiteOutput(result=SiteResult(refusal=refusal.code))
+            record = AuditRecord(
+                event="refused", policy=policy.sha256, about=about, output=told, reason=str(refusal) or None
+            )
+            output, update = self._withheld(policy, attempt, order, record, found and found[0]) or told, b""
+        self._answer(policy, ticket, about, output, update)
+
+    def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
+        """Tell the round that the site's work has failed, after `ask` for this run or `send` for this attempt has failed for good."""
+        order = None if attempt is None else open_order(self._store, attempt)
+        if attempt is not None:
+            self.settle(policy, attempt)
+        ticket = self._call(policy, lambda api: api.site_work(run_id if order is None else order.terms.run_id))
+        # By now the run may have further work, which another execution does.
+        if ticket is not None and (order is None or (order.ticket, order.terms) == (ticket.ticket, ticket.terms)):
+            about = describe_work(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
+            reason = "the work could not be received or sent: the state machine SiteWork, or a server's output, has the error"
+            self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))
+
+    def settle(self, policy: SitePolicy, attempt: str) -> None:
+        """Record and charge an attempt whose process has ended before `send`, unless the log has it. The operator gets no answer."""
+        order, found = open_result(self._store, open_order(self._store, attempt), attempt)
+        if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
+            found = found or open_output(self._store, attempt)
+            about = describe_work(attempt, order.terms, order.model, None if order.model is None else order.model.spec)
+            reason = "the process has ended during this work"
+            record = AuditRecord(event="interrupted", policy=policy.sha256, about=about, reason=reason)
+            self._withheld(policy, attempt, order, record, found and found[0])
+
+    def _withheld(
+        self, policy: SitePolicy, attempt: str, order: SiteOrder, record: AuditRecord, output: SiteOutput | None
+    ) -> SiteOutput | None:
+        """Record and charge an attempt whose `output` does not leave, and return what the operator may be told.
+
+        Unusable files and too few examples cost no epsilon: nothing was trained, and a repetition gives the same answer.
+        """
+        code = "failed" if output is None else output.result.refusal
+        has_begun = code is None or (code == "failed" and self._store.find(layout.begun(attempt)) is not None)
+        spec = self._spec_of(order.model) if has_begun else None
+        return self._ledger.withhold(policy, order, spec, record, has_begun=has_begun, result=None if code else output)
+
+    def _admitted(self, policy: SitePolicy, ticket: SiteTicket, deadline: float) -> SiteOrder:
+        """Return the order for a ticket that the policy allows."""
+        terms, training = ticket.terms, ticket.training
+        if training is not None:
+            if (lack := find_reason_to_decline(training.requires)) is not None:
+                raise WorkRefused(lack, code="version")
+            named = training.client, training.task, training.run_id, training.round
+            if named != (policy.name, terms.task, terms.run_id, terms.round):
+                raise WorkRefused(
+                    "the ticket's two parts are for different work, or it is for another site", code="task"
+                )
+        program = None if training is None else hash_program(training)
+        rules.check_work(policy, terms, training, program, set(self._store.keys(layout.CONTROL)))
+        model = None
+        if training is not None:
+            rules.check_sizes(policy, [file.size for file in (training.program, training.weights, *training.files)])
+            model = make_model_order(
+                training, lambda file: self._copy(file, is_large=file in (training.program, ticket.first)), ticket.first
+            )
+        order = peers.with_seeds(
+            self._store, policy, make_order(ticket.ticket, policy.name or "", terms, model, deadline)
+        )
+        order = bind_to_policy(order, policy)
+        peers.check_repeatable(self._store, policy, order)
+        spec = self._spec_of(model)
+        order = order.model_copy(update={"is_done": self._ledger.admit(policy, order, spec, self._store)})
+        if training is None or spec is None or order.model is None:
+            return order
+        files = copy_files(self._store, spec, training.files, self._downloads.store, self._ledger.log.today())
+        return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
+
+    def _spec_of(self, model: ModelOrder | None) -> TaskSpec | None:
+        if model is None:
+            return None
+        files = model.program.key, model.spec.key
+        if self._program is None or self._program[0] != files:
+            self._program = files, parse_spec(self._store.get(model.spec.key))
+        return self._program[1]
+
+    def _copy(self, file: TaskFile, *, is_large: bool = False) -> StoredFile:
+        key = layout.copied(self._ledger.log.today(), file.sha256)
+        is_known = self._program is not None and key in self._program[0]
+        if not is_known and not (is_large and self._store.find(key) is not None):
+            self._downloads.store(key, file)
+        return StoredFile(key=key, sha256=file.sha256, size=file.size)
+
+    def _refuse(self, policy: SitePolicy, ticket: str, about: AuditedWork, refusal: WorkRefused) -> None:
+        output = SiteOutput(result=SiteResult(refusal=refusal.code))
+        self._ledger.refuse(policy, about, str(refusal), output)
+        self._answer(policy, ticket, about, output, b"")
+
+    def _answer(
+        self, policy: SitePolicy, ticket: str, about: AuditedWork, output: SiteOutput, update: bytes | ByteSource
+    ) -> None:
+        """Send an output that is in the audit log, and record it if the API refuses."""
+        sent, offer = output.update, None
+        if sent is not None:
+            offer = UpdateOffer(
+                ticket=ticket,
+                num_examples=sent.examples,
+                size=sent.size,
+                sha256=sent.sha256,
+                loss=sent.loss,
+                train_metrics=sent.train_metrics,
+            )
+        answer = SiteAnswer(run_id=about.run_id, ticket=ticket, result=output.result, offer=offer)
+        self._declare(policy)  # first, so that the operator knows what is left when the run ends
+        try:
+            self._call(policy, lambda api: api.site_answer(answer, update))
+        except ApiRefused as error:
+            brief = about.model_copy(update={"terms": None, "training": None})
+            self._ledger.log.append(
+                AuditRecord(
+                    event="not accepted", policy=policy.sha256, about=brief, reason=str(error)[:REFUSAL_CHARACTERS]
+                )
+            )
+
+    def _declare(self, policy: SitePolicy, *, again: bool = False) -> None:
+        self._declaring.keep_current(
+            policy, lambda declaration: self._call(policy, lambda api: api.site_declare(declaration)), again=again
+        )
+
+    def _call(self, policy: SitePolicy, call: Callable[[DeviceApi], Result]) -> Result:
+        """Call the API. A remembered key that it rejects is read again, because the site may have left and joined since."""
+        if (api := self._apis.get((policy.name, policy.api))) is not None:
+            with suppress(DeviceRefused):
+                return call(api)
+        api = membership.api_of(self._store, self._http, policy, self._clock)
+        api.transfers = self._transfers
+        self._apis = {(policy.name, policy.api): api}
+        return call(api)

@@ -1,0 +1,48 @@
+"""Tell the operator what a run must bring, whenever that has changed."""
+
+from collections.abc import Callable
+
+from edgetrain.clients.shared import layout
+from edgetrain.clients.site.peers import public_key
+from edgetrain.contracts import MIN_MASKED, DeclaredBudget, DeclaredTask, SiteDeclaration, SitePolicy, Spent
+from edgetrain.federated.privacy.site_budgets import get_metrics_noise
+from edgetrain.storage.base import ObjectStore, find_record
+
+
+def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> SiteDeclaration:
+    """Return what a site with this policy and this ledger declares. `key` is its public key, if it has peers."""
+    epsilon = policy.max_example_epsilon
+    return SiteDeclaration(
+        tasks={
+            name: DeclaredTask(
+                needs_keeper=rules.mask_keeper is not None and not policy.peers,
+                min_sites=rules.min_sites if rules.min_sites > MIN_MASKED else None,
+                metrics_noise=get_metrics_noise(policy, name),
+            )
+            for name, rules in policy.tasks.items()
+        },
+        budget=None
+        if epsilon is None
+        else DeclaredBudget(epsilon=epsilon, delta=policy.delta, spent=spent.example_steps),
+        has_site_budget=policy.max_epsilon is not None,
+        key=key,
+        peers=policy.peers,
+    )
+
+
+class Declaring:
+    """Keeps the last declaration that the operator has stored, so that it is sent only once. `spent` reads the ledger."""
+
+    def __init__(self, store: ObjectStore, spent: Callable[[], Spent]) -> None:
+        self._store, self._spent = store, spent
+        self._offered: SiteDeclaration | None = None
+
+    def keep_current(self, policy: SitePolicy, send: Callable[[SiteDeclaration], bool], *, again: bool = False) -> None:
+        """Send the declaration if it has changed, or `again`. `send` returns whether the deployment knows declarations."""
+        key = public_key(self._store) if policy.peers else None
+        current = declaration_of(policy, Spent() if policy.max_example_epsilon is None else self._spent(), key)
+        if current == self._offered and not again:
+            return
+        if (again or current != find_record(self._store, layout.DECLARATION, SiteDeclaration)) and send(current):
+            self._store.put(layout.DECLARATION, current.model_dump_json().encode())
+        self._offered = current

@@ -1,0 +1,250 @@
+"""Answer the operator's questions about a site's tables, without small groups (`edgetrain.clients.site.groups`) or identifiers.
+
+The messages of errors may quote the data, so they are only for the owner.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+from pydantic import ValidationError
+
+from edgetrain.clients.shared.data import format_as_setting, open_tables
+from edgetrain.clients.site import identifiers
+from edgetrain.clients.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
+from edgetrain.contracts.sites.descriptions import (
+    LONGEST_WORD,
+    MAX_BYTES,
+    MAX_COLUMNS,
+    MAX_WORDS,
+    ColumnQuestion,
+    SiteColumn,
+)
+from edgetrain.datasets.one_client import for_the_owner
+from edgetrain.datasets.tables.survey import MAX_WHOLE
+from edgetrain.errors import DataFileInvalid, WorkRefused
+from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
+from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, without_unit
+from edgetrain.inputs.tables.dates import DAY, START, YEAR, day_orders
+from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.persons import person_keys
+from edgetrain.inputs.tables.survey import SPANS, ColumnSurvey, date_parts
+from edgetrain.inputs.tables.table import Table, index_words
+from edgetrain.inputs.tables.values import DateRule, read_seconds
+
+#: A column's position in each of the site's tables.
+Cells = Sequence[tuple[Table, int]]
+#: The sum of the squares of larger numbers may not fit into a tally.
+LARGEST: Final = 1e19
+TOO_LARGE: Final = (
+    f"the tables have too many columns or words to be described: expected at most {MAX_COLUMNS} columns, names of at most "
+    f"{LONGEST_WORD} characters, and {MAX_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
+)
+
+
+class Described(NamedTuple):
+    """What a site says about a column, its groups, and why nothing else is said about it, for the owner."""
+
+    column: SiteColumn
+    groups: Groups
+    withheld: str | None = None
+
+
+def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[str, str] | None = None) -> SiteColumns:
+    """Return the names and kinds of the columns, and the words that at least `min_group` rows have.
+
+    `withheld` gets the columns that may identify people, with the reason.
+
+    Raises:
+        DataFileInvalid: the tables cannot be read, or do not show what a column is.
+    """
+    with for_the_owner(format_as_setting):
+        tables, columns = _read(folder, options)
+        try:
+            described = [_column(name, cells, options, min_group) for name, cells in columns.items()]
+            if withheld is not None:
+                withheld |= {one.column.name: one.withheld for one in described if one.withheld}
+            said = tuple(one.column for one in described)
+            return SiteColumns(columns=said, min_group=min_group, has_header=tables[0].has_header)
+        except ValidationError as error:
+            raise DataFileInvalid(TOO_LARGE) from error
+
+
+def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group: int) -> npt.NDArray[np.int64]:
+    """Return the counts and sums that a question asks for.
+
+    Raises:
+        DataFileInvalid: see `columns_of`.
+        WorkRefused: the site has fewer than `min_group` rows. Zeros would count as a site, and leave a masked sum to the others.
+    """
+    with for_the_owner(format_as_setting):
+        tables, columns = _read(folder, options)
+        if (rows := sum(map(len, tables))) < min_group:
+            raise WorkRefused(f"the tables have {rows:,} rows, and min_group is {min_group:,}", code="examples")
+        asked = {plain(column.name) for column in question.columns}
+        groups = {
+            plain(name): _column(name, cells, options, min_group).groups
+            for name, cells in columns.items()
+            if plain(name) in asked
+        }
+    parts = (_counted(column, groups.get(plain(column.name), Groups(0, 0))) for column in question.columns)
+    return np.array([rows, *(number for part in parts for number in part)], np.int64)
+
+
+def _counted(asked: ColumnQuestion, groups: Groups) -> list[int]:
+    """Return a column's part of a tally."""
+    numbers, words = groups.numbers, {plain(word): count for word, count in groups.words.items()}
+    _, digits, _, bins = asked.sizes
+    sums = (
+        encode_digits([compute_sum(numbers), compute_sum_of_products(numbers, numbers)]).tolist()
+        if digits and len(numbers)
+        else [0] * digits
+    )
+    counts = np.bincount(np.searchsorted(asked.edges, groups.means, side="right"), groups.sizes, bins)[:bins]
+    return [
+        groups.values,
+        groups.gaps,
+        len(numbers),
+        *sums,
+        *(words.get(plain(word), 0) for word in asked.words),
+        *map(int, counts),
+    ]
+
+
+def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells]]:
+    """Return the tables, and the named columns of the first one that the owner does not ignore."""
+    if options.format not in (None, "csv"):
+        raise DataFileInvalid(f"format is {options.format}: only tables can be described")
+    files = open_tables(folder, options, "site")
+    reading = replace(files.options.reading, names=() if options.label_column else USUAL)
+    tables = [table for _, table in files.read(reading, Remarks())]
+    if not tables:
+        raise DataFileInvalid(f"the tables in {folder} have no rows: expected at least one")
+    if options.person_column is not None:
+        tables = _one_row_of_each(tables, options.person_column)
+    first, ignored = tables[0], files.places(tables[0])[1]
+    has_numbers = any(not first.numbers(place).words.any() for place in range(len(first.names)))
+    if first.has_header and options.header is None and (any(map(is_number, first.names)) or not has_numbers):
+        raise DataFileInvalid(
+            f"{first.where}: the first row may be an example, and the names of the columns leave the site: expected "
+            "header = true or header = false"
+        )
+    names = [name for place, name in enumerate(first.names) if name and place not in ignored]
+    if len({*map(plain, names)}) < len(names):
+        twice = Counter(map(plain, names)).most_common(1)[0][0]
+        raise DataFileInvalid(
+            f"{first.where}: several columns are named {twice}: expected different names, in any letter case"
+        )
+    for name in options.describe_anyway:
+        if first.place(name, "one for describe_anyway") in ignored:
+            raise DataFileInvalid(f"describe_anyway has {name}, which is never described: remove it there")
+    remedy = "the columns of the first table, or ignore_column"
+    return tables, {name: [(table, table.place(name, remedy)) for table in tables] for name in names}
+
+
+def _one_row_of_each(tables: list[Table], column: str) -> list[Table]:
+    """Return the tables with one row of each person, so that every count is one of people. The id says which, so no visit is preferred."""
+    keys = np.concatenate([person_keys(table, column) for table in tables])
+    order = np.argsort(keys, kind="stable")
+    different, starts, rows = np.unique(keys[order], return_index=True, return_counts=True)
+    is_other = np.ones(len(keys), np.bool_)
+    is_other[order[starts + different % rows]] = False
+    others = np.split(is_other, np.cumsum([*map(len, tables)])[:-1])
+    kept = (table.drop_rows(own, "Further rows of a person") for table, own in zip(tables, others, strict=True))
+    return [table for table in kept if len(table)]
+
+
+def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Described:
+    """Describe a column. Of one that may identify people, only its name and its gaps are told, unless the owner lists it."""
+    table, place = cells[0]
+    is_listed = place in map(table.find, options.describe_anyway)
+    survey = ColumnSurvey(name)
+    for table, place in cells:
+        survey.add(table, place)
+    if survey.values < min_group:
+        return Described(SiteColumn(name=name, kind="empty"), Groups(0, survey.values + survey.gaps))
+    gaps = survey.gaps if survey.gaps >= min_group else 0
+    other = Described(SiteColumn(name=name, kind="other"), Groups(survey.values + survey.gaps - gaps, gaps))
+    if not is_listed and (why := identifiers.by_name(name, survey.texts)):
+        return other._replace(withheld=why)
+    found = survey.proposal()
+    if is_listed and isinstance(found, str):
+        found = replace(survey, is_kept=True).proposal()
+    if isinstance(found, Number):
+        values = np.concatenate([without_unit(table, at, found.unit).numbers(at).values for table, at in cells])
+        values = values[~np.isnan(values)]
+        why = None if is_listed else identifiers.by_numbers(values, min_group)
+        return other._replace(withheld=why) if why else _numbers(found, values, survey.gaps, min_group)
+    if isinstance(found, Date):
+        seconds = np.concatenate(
+            [read_seconds(table, place, DateRule(found.day_first, found.zone)) for table, place in cells]
+        )
+        has_order = any(day_orders(distinct(table.columns[place])[0]) for table, place in cells)
+        seconds = seconds[~np.isnan(seconds)]
+        groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
+        parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
+        parts = tuple(part for part in parts if part != TREND or is_listed or not survey.drops_year)
+        column = SiteColumn(
+            name=name, kind="dates", parts=parts, day_first=found.day_first if has_order else None, zone=found.zone
+        )
+        return Described(column, groups) if parts else other
+    if not isinstance(found, Category):
+        return other
+    if not is_listed and (why := identifiers.by_words(found.values)):
+        return other._replace(withheld=why)
+    groups = groups_of_words(_words(cells, min_group), survey.gaps, min_group)
+    words = sorted(word for word in groups.words if 0 < len(word) <= LONGEST_WORD)[:MAX_WORDS]
+    named = replace(groups, words={word: groups.words[word] for word in words})
+    return Described(SiteColumn(name=name, kind="words", words=words), named)
+
+
+def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[str, ...]:
+    """Return the parts that an import would learn from these dates, but not because of outliers, or of a few times of day."""
+    days = round(np.ptp(years.different) * YEAR) / DAY if len(years.different) else 0
+    has_times = int(np.count_nonzero(seconds % DAY)) >= min_group
+    return tuple(date_parts(days, has_times=has_times))
+
+
+def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Described:
+    groups = groups_of_numbers(values, gaps, min_group)
+    if (np.abs(groups.means) >= LARGEST).any():
+        raise DataFileInvalid(
+            f"{found.name} has a number of {LARGEST:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
+        )
+    if len(groups.different) > MAX_WHOLE or (groups.different % 1).any():
+        return Described(
+            SiteColumn(
+                name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands
+            ),
+            groups,
+        )
+    words = {
+        read_cell_text(float(code)): int(groups.sizes[groups.means == code].sum())
+        for code in groups.different
+        if (values == code).sum() >= min_group
+    }
+    column = SiteColumn(name=found.name, kind="codes", words=tuple(words), unit=found.unit)
+    return Described(column, replace(groups, words=words))
+
+
+def _words(cells: Cells, min_group: int) -> Counter[str]:
+    """Return the rows of each word. It has its most frequent spelling if that is frequent enough, and is otherwise in lower case."""
+    spellings = Counter[str]()
+    for table, place in cells:
+        texts, codes = index_words(table, place)
+        for text, count in zip(
+            texts, np.bincount(codes[~table.numbers(place).gaps], minlength=len(texts)).tolist(), strict=True
+        ):
+            spellings[" ".join(text.split())] += count
+    chosen, counts = dict[str, str](), Counter[str]()
+    for text, count in (+spellings).most_common():
+        counts[chosen.setdefault(plain(text), text if count >= min_group else plain(text))] += count
+    return counts

@@ -1,0 +1,73 @@
+"""Copy the operator's files into a site's inbox, with little memory, and in as many attempts as the link needs."""
+
+import time
+from collections.abc import Callable
+from itertools import chain
+
+from edgetrain import limits
+from edgetrain.clients.device.http import TASK_FILE, may_be_message, require_whole, verify_pieces
+from edgetrain.clients.device.transfers import Transfers
+from edgetrain.clients.shared import layout
+from edgetrain.contracts import TaskFile
+from edgetrain.errors import ApiUnavailable, ObjectNotFound, TransferUnfinished
+from edgetrain.storage.base import ObjectStore, put_pieces
+from edgetrain.storage.parts import StoredParts, delete_parts, part_key
+
+TAKEN = f"other work has received {TASK_FILE} at the same time, and has taken its parts: the next attempt continues"
+
+
+class Downloads:
+    """Downloads into a store. What has arrived of a large file is stored in parts, until all of it is there."""
+
+    def __init__(self, store: ObjectStore, transfers: Transfers, clock: Callable[[], float] = time.time) -> None:
+        self._store, self._transfers, self._clock = store, transfers, clock
+
+    def store(self, key: str, file: TaskFile, head: bytes = b"") -> None:
+        """Store `head` and then the file under `key`, if it has its SHA-256.
+
+        Raises:
+            ApiUnavailable: the link is down, or the file has other content.
+            TransferUnfinished: the time is over. The next call continues.
+        """
+        if file.size <= limits.TRANSFER_PART_BYTES:
+            pieces = verify_pieces(self._transfers.download(file.url, file.size), TASK_FILE, file.size, file.sha256)
+            self._store.put_once(key, b"".join([head, *pieces]))
+            return
+        prefix = layout.parts(file.sha256)
+        parts = StoredParts(self._store, prefix)
+        if len(parts) < file.size:
+            arrived = self._download_rest(file, prefix, len(parts))
+            if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
+                raise TransferUnfinished(f"{TASK_FILE} has arrived: the next attempt checks it")
+            parts = StoredParts(self._store, prefix)
+            if len(parts) < min(arrived, file.size):
+                raise TransferUnfinished(TAKEN)
+        try:
+            put_pieces(self._store, key, chain([head], verify_pieces(parts, TASK_FILE, file.size, file.sha256)))
+        except ObjectNotFound as error:
+            raise TransferUnfinished(TAKEN) from error
+        except ApiUnavailable:  # the parts have the wrong content, so the download has to start again
+            delete_parts(self._store, prefix)
+            raise
+        delete_parts(self._store, prefix)
+
+    def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> int:
+        """Store parts from `offset` on, and return where they end."""
+        buffer, start = bytearray(), offset
+        try:
+            for piece in self._transfers.download(file.url, file.size, offset):
+                buffer += piece
+                if offset + len(buffer) > file.size:
+                    break
+                if len(buffer) >= limits.TRANSFER_PART_BYTES:
+                    body, buffer = bytes(buffer), bytearray()
+                    self._store.put_once(part_key(prefix, offset), body)
+                    offset += len(body)
+            end = offset + len(buffer)
+            if may_be_message(start, end, file.size):
+                buffer.clear()
+            require_whole(end, TASK_FILE, file.size, file.sha256)
+        finally:
+            if buffer:
+                self._store.put_once(part_key(prefix, offset), bytes(buffer))
+        return end

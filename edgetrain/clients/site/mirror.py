@@ -1,0 +1,117 @@
+"""Keep a folder equal to the objects under a prefix, so that the readers of files can read a site's data."""
+
+import hashlib
+import json
+import shutil
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.errors import DataFileInvalid, ObjectNotFound, TransientError
+from edgetrain.storage.base import ListedObject, ObjectStore
+
+#: The file with the tag of each copied object. The readers ignore it, because it is hidden.
+RECORD: Final = ".edgetrain-mirror.json"
+#: Objects that are copied at a time.
+COPIES: Final = 8
+#: A file takes whole blocks of the disk, and its name has at most this many bytes.
+BLOCK: Final = 4096
+LONGEST_NAME: Final = 255
+
+
+def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
+    """Copy the new and changed objects under `prefix` into `folder`, and delete the files of those that are gone.
+
+    `prefix` is a folder, with or without its `/`, or one object. Returns a SHA-256 over the keys and the versions of their content.
+
+    Raises:
+        DataFileInvalid: a key is not a path inside the folder, the objects do not fit on the disk, or the folder has other files.
+            Nothing was changed.
+        TransientError: an object changed while it was copied.
+    """
+    objects, copied = data_objects(store, prefix), _recorded(folder)
+    present = {path.relative_to(folder).as_posix(): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
+    present.pop(RECORD, None)
+    kept = {
+        name: one.tag for name, one in objects.items() if (copied.get(name), present.get(name)) == (one.tag, one.size)
+    }
+    stale, missing = present.keys() - kept.keys(), [name for name in objects if name not in kept]
+    folder.mkdir(parents=True, exist_ok=True)
+    room = shutil.disk_usage(folder).free + sum(_on_disk(present[name]) for name in stale)
+    if (needed := sum(_on_disk(objects[name].size) for name in missing)) > room:
+        raise DataFileInvalid(
+            f"the data under {prefix} need {-(-needed // limits.MIB):,} MB more on the disk, and {room // limits.MIB:,} MB are free: "
+            "expected a larger disk, or a prefix with only the task's files"
+        )
+    _record(folder, kept)
+    _delete(folder, stale)
+    pool = ThreadPoolExecutor(COPIES, thread_name_prefix="mirror")
+    try:
+        for name in pool.map(lambda name: _copy(store, objects[name], folder, name), missing):
+            kept[name] = objects[name].tag
+    finally:
+        pool.shutdown(cancel_futures=True)
+        _record(folder, kept)
+    return hashlib.sha256(json.dumps([[one.key, one.tag] for one in objects.values()]).encode()).hexdigest()
+
+
+def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
+    """Return the objects by the paths of their files. Keys that end in `/` are the folders that S3's console creates."""
+    below = prefix if not prefix or prefix.endswith("/") else f"{prefix}/"
+    found = [one for one in store.listing(prefix) if not one.key.endswith("/")]
+    objects = {one.key.removeprefix(below): one for one in found if one.key.startswith(below)}
+    objects = objects or {prefix.rpartition("/")[2]: one for one in found if one.key == prefix}
+    for name, one in objects.items():
+        parts = name.split("/")
+        if name == RECORD or any(
+            part in ("", ".", "..") or "\0" in part or len(part.encode()) > LONGEST_NAME for part in parts
+        ):
+            raise DataFileInvalid(
+                f"the key {one.key!r} is not a valid path below {below}: rename the object, without `//`, `./` and `../`, and with names "
+                f"of at most {LONGEST_NAME} bytes"
+            )
+        if any(str(parent) in objects for parent in PurePosixPath(name).parents):
+            raise DataFileInvalid(f"a folder of the key {one.key!r} is also the key of an object: rename one of them")
+    return objects
+
+
+def _recorded(folder: Path) -> dict[str, str]:
+    """Return the tags of the files that were copied earlier; none if a process ended while it wrote them."""
+    if not (folder / RECORD).exists():
+        if folder.exists() and any(folder.iterdir()):
+            raise DataFileInvalid(f"{folder} has files that are not copies of objects: expected a new or empty folder")
+        return {}
+    text = (folder / RECORD).read_text()
+    return dict(json.loads(text)) if text.endswith("\n") else {}
+
+
+def _record(folder: Path, tags: Mapping[str, str]) -> None:
+    (folder / RECORD).write_text(json.dumps(tags) + "\n")
+
+
+def _delete(folder: Path, names: set[str]) -> None:
+    """Delete files, and the folders that are then empty."""
+    for name in names:
+        (folder / name).unlink()
+    for path in sorted(folder.rglob("*/"), reverse=True):
+        if path.is_dir() and not any(path.iterdir()):
+            path.rmdir()
+
+
+def _copy(store: ObjectStore, listed: ListedObject, folder: Path, name: str) -> str:
+    """Copy an object, and return the name of its file."""
+    try:
+        body = store.get(listed.key)
+    except ObjectNotFound as error:
+        raise TransientError(f"{listed.key} was deleted while the data were copied") from error
+    if len(body) != listed.size:
+        raise TransientError(f"{listed.key} changed while the data were copied")
+    (folder / name).parent.mkdir(parents=True, exist_ok=True)
+    (folder / name).write_bytes(body)
+    return name
+
+
+def _on_disk(size: int) -> int:
+    return -(-size // BLOCK) * BLOCK

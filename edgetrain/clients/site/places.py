@@ -1,0 +1,75 @@
+"""Open a site's data: below a prefix of a bucket, or in a folder of a server."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from botocore.exceptions import ClientError
+
+from edgetrain.clients.shared.results import hash_versions, list_versions
+from edgetrain.clients.site.mirror import mirror
+from edgetrain.common.text.paths import from_home
+from edgetrain.contracts import TaskPolicy
+from edgetrain.errors import DataFileInvalid
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.failures import code_of, is_about_key, message_of
+
+#: Returns the folder with a task's files, and a hash over their versions.
+OpenData = Callable[[str, TaskPolicy], tuple[Path, str]]
+
+
+class Remedies(NamedTuple):
+    """The remedies that a message gives when AWS denies access to the data's bucket, or to their KMS key."""
+
+    bucket: str
+    key: str
+
+
+FOR_THE_ROLE: Final = Remedies(
+    bucket="expected an existing bucket in the site's region, whose policy does not deny the site's role",
+    key="name the data's key as data_key in the site's policy (`edgetrain site check` shows it), and deploy the site; the key has to be "
+    "enabled, and its own policy has to allow kms:Decrypt to this role or to the account",
+)
+
+
+@contextmanager
+def explained(rules: TaskPolicy, remedies: Remedies) -> Iterator[None]:
+    """Turn AWS's refusal to read a task's data into `DataFileInvalid`, with its cause and the remedy."""
+    try:
+        yield
+    except ClientError as error:
+        remedy = remedies.key if is_about_key(error) else remedies.bucket
+        raise DataFileInvalid(
+            f"{rules.data} cannot be read ({code_of(error)}: {message_of(error)}): {remedy}"
+        ) from error
+
+
+def in_buckets(bucket_of: Callable[[str], ObjectStore], copies: Path, remedies: Remedies = FOR_THE_ROLE) -> OpenData:
+    """Return a function that keeps a copy of each task's objects below the folder `copies`."""
+
+    def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
+        bucket, prefix = rules.in_s3 or ("", "")
+        with explained(rules, remedies):
+            return copies / task, mirror(bucket_of(bucket), prefix, copies / task)
+
+    return open_data
+
+
+def in_folders(beside: Path) -> OpenData:
+    """Return a function that finds each task's folder. Relative paths begin in the folder `beside`."""
+
+    def open_data(task: str, rules: TaskPolicy) -> tuple[Path, str]:
+        folder = beside / from_home(rules.data or "")
+        if rules.data is None or not folder.is_dir():
+            raise DataFileInvalid(f"tasks.{task}.data is {rules.data!r}: expected the folder with the task's files")
+        return folder, hash_versions(list_versions(folder))
+
+    return open_data
+
+
+def as_placed(sentence: str, opened: Mapping[Path, TaskPolicy]) -> str:
+    """Replace the opened folders in a sentence by the places that the policy names."""
+    for folder, rules in opened.items():
+        sentence = sentence.replace(str(folder), (rules.data or "").rstrip("/"))
+    return sentence

@@ -1,0 +1,259 @@
+"""Read and write an owner's files: the invitation, and the policy in `site.toml`."""
+
+import json
+import re
+import textwrap
+import tomllib
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any, Final, TypeVar, cast, get_args
+
+from pydantic import ValidationError
+
+from edgetrain.clients.site.plain_words import SUMS, budget_words, keeper_words
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.json_files import read_json
+from edgetrain.common.x25519 import flaw_of
+from edgetrain.contracts import Contract, Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
+from edgetrain.contracts.privacy.peers import PEER_KEY_PATTERN
+from edgetrain.contracts.tunable import describe_tunable
+from edgetrain.errors import DataFileInvalid, SiteInvalid
+from edgetrain.inputs.registry import list_owner_formats
+from edgetrain.inputs.tables.cells import THOUSANDS
+from edgetrain.keys import ID_PATTERN
+
+POLICY_FILE: Final = "site.toml"
+COMMENT_WIDTH: Final = 118
+ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
+OWN_ORDER: Final = (
+    "# The code makes its own batches, so this site can neither keep their order secret nor count the steps. Check its loop, too.",
+    'order = "trainer"',
+    "min_steps = 1",
+)
+OWN_READING: Final = (
+    "# The code reads the files itself, and the rules count the items that it returns (docs/own_trainer.md)."
+)
+PERSONS: Final = '# person_column = "patient_id"  # if a person has several rows: the rules then count people'
+#: Level of a setting in the file -> the settings there.
+LEVELS: Final[dict[int, type[Contract]]] = {1: SitePolicy, 3: TaskPolicy, 4: SiteData}
+#: Patterns of settings, in words.
+FORMS: Final = {
+    ID_PATTERN: "1 to 64 of A-Z a-z 0-9 - _",
+    "^[0-9]{12}$": "12 digits",
+    "^[0-9a-f]{64}$": "a hash of 64 hex digits",
+    PEER_KEY_PATTERN: "the 44 characters that `site key` prints at that site",
+}
+Document = TypeVar("Document", bound=Contract)
+
+
+def read_policy(file: Path) -> SitePolicy:
+    """Read a policy.
+
+    Raises:
+        SiteInvalid: the file is missing, is not TOML, or has an invalid setting.
+    """
+    try:
+        text = decode(file.read_bytes(), str(file)).replace("\r\n", "\n").replace("\r", "\n")
+        settings = tomllib.loads(text)
+    except OSError as error:
+        raise SiteInvalid(
+            f"{file} cannot be read ({error.strerror}): expected a site's policy, as `edgetrain site new` writes it"
+        ) from error
+    except DataFileInvalid as error:
+        raise SiteInvalid(str(error)) from error
+    except tomllib.TOMLDecodeError as error:
+        number = re.search(r"at line (\d+)", str(error))
+        line = "" if number is None else " in " + ascii(text.split("\n")[int(number[1]) - 1][:100])
+        raise SiteInvalid(
+            f'{file} is not TOML: {error}{line}: expected lines such as name = "north", with plain spaces and straight quotes'
+        ) from error
+    _check_numbers(SitePolicy, tomllib.loads(text, parse_float=str), f"{file}: ")
+    return policy_of(settings, str(file))
+
+
+def policy_of(settings: Any, where: str) -> SitePolicy:
+    """Return the policy with these settings. Raises `SiteInvalid`, whose message begins with `where`."""
+    _check_numbers(SitePolicy, settings, f"{where}: ")
+    policy = _validated(SitePolicy, settings, where)
+    for name, rules in policy.tasks.items():
+        if rules.read.format not in (None, *(formats := list_owner_formats())):
+            raise SiteInvalid(
+                f"{where}: tasks.{name}.read.format is {rules.read.format!r}: expected one of {', '.join(formats)}"
+            )
+    for name, key in policy.peers.items():
+        if (flaw := flaw_of(key)) is not None:
+            raise SiteInvalid(f"{where}: peers.{name} {flaw}: expected what `site key` prints at that site")
+    return policy
+
+
+def read_invitation(file: Path) -> Invitation:
+    """Read an invitation, which may have expired.
+
+    Raises:
+        SiteInvalid: the file is not one.
+    """
+    try:
+        return _validated(Invitation, read_json(file, "the operator's invitation"), str(file))
+    except DataFileInvalid as error:
+        raise SiteInvalid(str(error)) from error
+    except SiteInvalid as error:
+        raise SiteInvalid(f"{file} is not an invitation of this version of Edgetrain ({error}): {ASK_AGAIN}") from error
+
+
+def check_current(invitation: Invitation, now: datetime) -> None:
+    """Raise `SiteInvalid` if the invitation has expired."""
+    if invitation.expires_at <= now:
+        raise SiteInvalid(
+            f"the invitation has expired on {invitation.expires_at.astimezone(UTC):%Y-%m-%d}: {ASK_AGAIN}"
+        )
+
+
+def check_epsilon(epsilon: object) -> None:
+    """Raise `SiteInvalid` unless this is None, or a budget that a user may propose or choose."""
+    is_number = isinstance(epsilon, int | float) and not isinstance(epsilon, bool)
+    if epsilon is not None and not (is_number and MIN_BUDGET <= cast("float", epsilon) <= MAX_EXAMPLE_EPSILON):
+        raise SiteInvalid(
+            f"epsilon is {epsilon!r}: expected a number from {MIN_BUDGET} to {MAX_EXAMPLE_EPSILON}, such as 8; smaller protects more"
+        )
+
+
+def first_policy(
+    invitation: Invitation,
+    invitation_file: str,
+    data: dict[str, str],
+    data_key: str | list[str] | None = None,
+    *,
+    epsilon: float | None = None,
+    sizes: Mapping[str, int] | None = None,
+) -> str:
+    """Return the text of a policy for an invitation. `data` has the place of each task's files, and `epsilon` is its budget.
+
+    `sizes` has the `declared_examples` of the tasks whose data could be counted.
+    """
+    shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
+    defaults = TaskPolicy()
+    lines = [
+        "# What this site allows. All settings: docs/site_policy.md. A change takes effect with the next deployment or start.",
+        *_set(
+            name=invitation.name,
+            account=invitation.account,
+            operator=invitation.operator,
+            api=invitation.api,
+            invitation=invitation_file,
+            data_key=data_key,
+        ),
+        *_comment(budget_words(epsilon)),
+        *(
+            ["# max_example_epsilon = 8"]
+            if epsilon is None
+            else [f"max_example_epsilon = {epsilon!r}".removesuffix(".0")]
+        ),
+    ]
+    for name, task in invitation.tasks.items():
+        trainer = None if task.spec is None else task.spec.trainer
+        reads, has_own_order = trainer is not None and trainer.reads, trainer is not None and trainer.has_own_order
+        sums = ["sums"] if epsilon is None and task.spec is not None and task.spec.learner is not None else []
+        lines += [
+            f"\n[tasks.{name}]",
+            *_set(data=data[name], programs=[task.program] if task.program else []),
+            *_trainer(task, in_account=invitation.account is not None),
+            *_set(min_examples=defaults.min_examples),
+            *(() if epsilon is None else _declare_size((sizes or {}).get(name))),
+            *(OWN_ORDER if has_own_order else _set(min_steps=defaults.min_steps)),
+            *_comment(keeper_words(invitation.mask_keeper, invitation)),
+            *_set(mask_keeper=invitation.mask_keeper, min_sites=2, rounds_per_day=defaults.rounds_per_day),
+            "# Any of metrics, own_metrics, statistics and loss, which are exact; and noisy_metrics, which the budget covers.",
+            *(_comment(SUMS) if sums else ()),
+            *_set(shares=[share for share in shares if not reads or share != "statistics"] + sums),
+            *_set(min_group=defaults.min_group),
+            f"\n[tasks.{name}.read]",
+            *_set(test_share=defaults.read.test_share),
+            OWN_READING if reads else PERSONS,
+        ]
+    return "\n".join(lines) + "\n"
+
+
+def _declare_size(size: int | None) -> list[str]:
+    comment = (
+        "# About how many training examples there are. It leaves in place of their exact number, which no noise covers."
+    )
+    return [comment, *(_set(declared_examples=size) or ["# declared_examples = 500"])]
+
+
+def _comment(words: str) -> list[str]:
+    return [f"# {line}" for line in textwrap.wrap(f"{words}.", COMMENT_WIDTH, break_on_hyphens=False)]
+
+
+def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
+    """Return comments about a task's own trainer. The owner allows it by hand, after reading it."""
+    trainer = None if task.spec is None else task.spec.trainer
+    if trainer is None:
+        return []
+    job = ["# It runs in a job: set instance_type, and its packages as requirements, above (docs/own_trainer.md)."]
+    return [
+        f"# This task is Python code, which gets the data. Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash.",
+        *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
+        *(job if in_account else []),
+        f'# trainers = ["{trainer.code}"]',
+    ]
+
+
+def _set(**settings: object) -> list[str]:
+    """Return a line for each setting that has a value. These values are written in TOML as in JSON."""
+    return [
+        f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in settings.items() if value is not None
+    ]
+
+
+def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
+    """Refuse settings that would pass as 1 or 0: `true` for a number, and `1.000` for a count. `prefix` begins the message."""
+    for name, value in settings.items() if isinstance(settings, dict) else ():
+        annotation = kind.model_fields[name].annotation if name in kind.model_fields else None
+        types = {annotation, *get_args(annotation)}
+        if isinstance(value, bool) and types & {int, float}:
+            raise SiteInvalid(f"{prefix}{name} is {str(value).lower()}: expected a number")
+        if isinstance(value, str) and int in types and THOUSANDS.fullmatch(value.strip()):
+            raise SiteInvalid(
+                f"{prefix}{name} is {value}: expected a whole number without a point or a comma, such as 1000"
+            )
+        if name == "tasks" and isinstance(value, dict):
+            for task, own in value.items():
+                _check_numbers(TaskPolicy, own, f"{prefix}tasks.{task}.")
+        elif name == "read":
+            _check_numbers(SiteData, value, f"{prefix}read.")
+
+
+def _validated(kind: type[Document], settings: Any, where: str) -> Document:
+    try:
+        return kind.model_validate(settings)
+    except ValidationError as error:
+        fault = min(error.errors(), key=lambda fault: fault["type"] != "extra_forbidden")
+        place, message = fault["loc"], fault["msg"].removeprefix("Value error, ")
+        name = ".".join(map(str, place))
+        if fault["type"] == "extra_forbidden" and kind is SitePolicy:
+            raise SiteInvalid(f"{where}: there is no setting {name}: {_meant(str(place[-1]), len(place))}") from error
+        if fault["type"] in ("missing", "extra_forbidden") or not place:
+            what = {"missing": f"{name} is missing", "extra_forbidden": f"{name} is unknown"}.get(
+                fault["type"], message
+            )
+            raise SiteInvalid(f"{where}: {what}") from error
+        expected = message.replace("Input should be", "expected")
+        if (pattern := fault.get("ctx", {}).get("pattern")) is not None:
+            expected = f"expected {FORMS.get(pattern, f'the pattern {pattern}')}"
+        shown = "" if place[-1] == "code" else f" is {repr(fault['input'])[:100]}"
+        raise SiteInvalid(f"{where}: {name}{shown}: {expected}") from error
+
+
+def _meant(name: str, level: int) -> str:
+    """Return the remedy for an unknown setting."""
+    for other, place in zip(
+        LEVELS.values(), ("above the first [tasks.NAME]", "below [tasks.NAME]", "below [tasks.NAME.read]"), strict=True
+    ):
+        if name in other.model_fields:
+            return f"expected it {place}"
+    known = LEVELS[level].model_fields
+    near = get_close_matches(name, known, n=1)
+    return f"did you mean {near[0]}?" if near else f"expected one of {', '.join(known)}"

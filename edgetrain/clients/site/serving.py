@@ -1,0 +1,76 @@
+"""Run a site on a server: the steps of its state machine, in one process that asks for work."""
+
+import time
+from collections.abc import Callable
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.shared import layout
+from edgetrain.clients.site.courier import Courier
+from edgetrain.clients.site.worker import Worker
+from edgetrain.contracts import SitePolicy
+from edgetrain.errors import ApiRefused, ApiUnavailable
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.parts import delete_parts
+
+#: Work in progress is kept as long as in a site's bucket.
+KEPT_SECONDS: Final = limits.SITE_WORK_DAYS * 86_400
+
+
+def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: SitePolicy) -> bool:
+    """Ask for work, and do it. Returns whether there was some that the policy allows.
+
+    Work that an earlier process has left unfinished is first recorded and charged.
+
+    Raises:
+        ApiUnavailable: the API does not answer. The next call continues with the stored result.
+        DeviceRefused: the operator has removed the site.
+    """
+    for left in list(store.versions(layout.UNSETTLED)):
+        if "/." not in left.key:  # in a folder, an object has such a name until it is complete
+            courier.settle(policy, left.key.removeprefix(layout.UNSETTLED))
+        store.delete([left])
+    try:
+        asked = courier.ask(policy, None)
+    except (OSError, MemoryError):  # such as a full disk, which ends the process
+        delete_parts(store, layout.PARTS)
+        courier.give_up(policy, None)
+        raise
+    if asked.attempt is None:
+        return False
+    store.put_once(layout.UNSETTLED + asked.attempt, b"")
+    worker.work(policy, asked.attempt)
+    courier.send(policy, asked.attempt)
+    store.delete(list(store.versions(layout.UNSETTLED)))
+    if asked.compares:
+        worker.compare(policy, asked.attempt)
+    return True
+
+
+def keep_working(
+    once: Callable[[], bool],
+    store: ObjectStore,
+    say: Callable[[str], None],
+    sleep: Callable[[float], None] = time.sleep,
+) -> None:
+    """Call `once` without end. The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does."""
+    pauses, said = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS), ""
+    while True:
+        try:
+            if once():
+                sweep(store, time.time())
+            else:
+                sleep(pauses.after(answered=True))
+            said = ""
+        except (ApiUnavailable, ApiRefused) as error:
+            if str(error) != said:
+                say(said := str(error))
+            sleep(pauses.after(answered=False))
+
+
+def sweep(store: ObjectStore, now: float) -> None:
+    """Delete the files of earlier work, as a bucket's life cycle does."""
+    store.delete(
+        [one for prefix in layout.TEMPORARY for one in store.versions(prefix) if one.stored_at < now - KEPT_SECONDS]
+    )

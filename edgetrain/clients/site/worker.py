@@ -1,0 +1,285 @@
+"""The part of a site that reads its data: it trains, evaluates, and answers questions. It has no identity, and cannot speak.
+
+Its only outputs are a `SiteOutput` for the courier, and notes for the owner. No error of the work is raised or logged, because its text
+may quote the data.
+"""
+
+import hashlib
+import json
+import math
+import time
+import traceback
+import warnings
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from pathlib import Path
+from typing import Final
+
+from edgetrain.clients.shared import layout, rules
+from edgetrain.clients.shared.data import read_by_trainer, read_examples
+from edgetrain.clients.shared.handing_over import hash_program, open_output, read_order, write_output
+from edgetrain.clients.shared.results import bind_to_data, check_nothing_removed, list_versions
+from edgetrain.clients.shared.turn import Turns
+from edgetrain.clients.site import describing
+from edgetrain.clients.site.alone import compare
+from edgetrain.clients.site.places import OpenData, as_placed
+from edgetrain.clients.site.trainer_files import delivery_of
+from edgetrain.common.cores import Limited, limited_to
+from edgetrain.common.text.names import plain
+from edgetrain.contracts import (
+    SiteNotes,
+    SiteOrder,
+    SiteOutput,
+    SitePolicy,
+    SiteResult,
+    StoredFile,
+    TaskPolicy,
+)
+from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.errors import (
+    DataFileInvalid,
+    EdgetrainError,
+    ObjectNotFound,
+    RefusalCode,
+    UpdateLate,
+    WorkRefused,
+)
+from edgetrain.federated import weights
+from edgetrain.federated.masking.tallies import encode_tally
+from edgetrain.models.runtime.programs import Load, Program, load_built
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.storage.base import ObjectStore, read_verified
+
+#: After the training for a comparison has had to stop, its models may be measured for this long.
+MEASURING_SECONDS: Final = 20
+
+
+class Worker:
+    """Keeps the last program and the last examples, so that the next round does not read them again."""
+
+    def __init__(
+        self,
+        store: ObjectStore,
+        open_data: OpenData,
+        clock: Callable[[], float] = time.time,
+        *,
+        load: Load = load_built,
+        limited: Limited = limited_to,
+        running: Path | None = None,
+    ) -> None:
+        """`running` is the folder for a trainer's copy of its files; by default the temporary directory.
+
+        `limited` keeps a block within the policy's `cores`. If `load` accepts trainers, it has to bind their libraries, too.
+        """
+        self._store, self._open_data, self._clock, self._limited = store, open_data, clock, limited
+        self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
+        self._opened: dict[Path, TaskPolicy] = {}
+        self._examples: tuple[object, ClientExamples] | None = None
+
+    def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
+        """Do an order's work before the time `until`, unless it is done with the current data. Only the first result for them is kept.
+
+        Raises:
+            TransientError: the site's own storage does not answer.
+        """
+        order, base = read_order(self._store, attempt)
+        notes: list[str] = []
+        with self._quietly(attempt, notes), self._limited(policy.cores):
+            allowed = self._allowed(policy, order)
+            opened = self._folder_of(order.terms.task, allowed)
+            name = self._find_current(order, opened[1]) if order.is_done else None
+            if name is None:
+                before = list_versions(opened[0])
+                base = base or self._read_earlier_weights(order)
+                output, update = self._output(policy, attempt, order, base, opened, min(until, order.deadline), notes)
+                check_nothing_removed(before, list_versions(self._folder_of(order.terms.task, allowed)[0]))
+                output = output.model_copy(update={"data": opened[1], "attempt": attempt})
+                if not write_output(self._store, order.result, output, update):
+                    name = self._find_current(order, opened[1]) or bind_to_data(order, opened[1]).result
+                    write_output(self._store, name, output, update)
+            if name is not None:
+                self._store.put_once(layout.confirmed(attempt), name.encode())
+        self._note(attempt, notes)
+
+    def _find_current(self, order: SiteOrder, data: str) -> str | None:
+        """Return the name of a stored result of this order that was made from these data. The first has the order's own name."""
+        for name in (order.result, bind_to_data(order, data).result):
+            if (found := open_output(self._store, name)) is not None and found[0].data == data:
+                return name
+        return None
+
+    def _read_earlier_weights(self, order: SiteOrder) -> bytes:
+        """Return the weights for work that is done again: the courier has not downloaded them a second time.
+
+        Raises:
+            WorkRefused: they are no longer stored.
+        """
+        if order.model is None:
+            return b""
+        found = open_output(self._store, order.result)
+        if found is not None and found[0].attempt is not None:
+            with suppress(ObjectNotFound):
+                return read_order(self._store, found[0].attempt)[1]
+        raise WorkRefused(
+            "the data have changed since this round's result was made: ask the operator for a new run", code="data"
+        )
+
+    def compare(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
+        """Train a model on the site's data alone, and note its metrics beside those of the run's model. Raises as `work` does."""
+        order, last = read_order(self._store, attempt)
+        notes, comparison, model = list[str](), None, order.model
+        with self._quietly(attempt, notes), self._limited(policy.cores):
+            if model is not None and model.first is not None:
+                allowed = self._allowed(policy, order)
+                program = self._turns.program_of(model)
+                examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
+                first, shared = weights.decode(self._read(model.first)), weights.decode(last)
+                own = self._turns.state_of(order, model)
+                personal = own.own_model(program.spec, shared, own.read(notes.append))
+                if personal is not None:
+                    own.save(personal)
+                    notes.append(f"`edgetrain site model {order.terms.run_id}` saves this site's own model")
+                try:
+                    with self._limit_features(program, order.site, until + MEASURING_SECONDS):
+                        comparison = compare(
+                            program, examples, order, first, shared, personal, until=until, clock=self._clock
+                        )
+                    if comparison is None:
+                        notes.append("There is no comparison, because the site has no test set: raise test_share")
+                except UpdateLate as error:
+                    notes.append(f"There is no comparison ({error}): set instance_type, for a longer job")
+        self._store.put(
+            layout.comparison(attempt), SiteNotes(notes=tuple(notes), comparison=comparison).model_dump_json().encode()
+        )
+
+    def read(self, policy: SitePolicy, attempt: str) -> None:
+        """Open the data of all tasks as a trial. If that fails, the attempt has an output and notes. Raises as `work` does."""
+        notes: list[str] = []
+        with self._quietly(attempt, notes), self._limited(policy.cores):
+            for task, allowed in policy.tasks.items():
+                self._folder_of(task, allowed)
+        self._note(attempt, notes)
+
+    def _note(self, attempt: str, notes: list[str]) -> None:
+        if notes:
+            self._store.put(layout.notes(attempt), SiteNotes(notes=tuple(notes)).model_dump_json().encode())
+
+    @contextmanager
+    def _quietly(self, attempt: str, notes: list[str]) -> Iterator[None]:
+        """Turn errors and warnings into notes, and an error into the code of a refusal."""
+        with warnings.catch_warnings(record=True) as warned:
+            try:
+                yield
+            except Exception as error:
+                is_ours = isinstance(error, EdgetrainError)
+                notes.append(str(error) if is_ours else "".join(traceback.format_exception(error)))
+                write_output(self._store, attempt, SiteOutput(result=SiteResult(refusal=_code_of(error))))
+        notes[:] = [as_placed(note, self._opened) for note in (*notes, *(str(warning.message) for warning in warned))]
+
+    def _folder_of(self, task: str, allowed: TaskPolicy) -> tuple[Path, str]:
+        folder, data = self._open_data(task, allowed)
+        self._opened[folder] = allowed
+        return folder, data
+
+    def _allowed(self, policy: SitePolicy, order: SiteOrder) -> TaskPolicy:
+        """Apply the policy once more, so that a faulty courier cannot order what it forbids."""
+        model = order.model
+        program = None if model is None else hash_program(model)
+        # Pauses are the courier's, so the owner's changes matter only for a program that the policy does not name.
+        named = policy.tasks[order.terms.task].programs if order.terms.task in policy.tasks else ()
+        approved = (
+            () if program is None or program in named else set(self._store.keys(layout.CONTROL)) - {layout.PAUSED}
+        )
+        return rules.check_work(policy, order.terms, None if model is None else model.terms, program, approved)
+
+    def _output(
+        self,
+        policy: SitePolicy,
+        attempt: str,
+        order: SiteOrder,
+        body: bytes,
+        opened: tuple[Path, str],
+        deadline: float,
+        notes: list[str],
+    ) -> tuple[SiteOutput, bytes]:
+        """Do the work on the `opened` folder, which comes with the hash of its files. The caller has applied the policy."""
+        allowed, model = policy.tasks[order.terms.task], order.model
+        if model is None:
+            return SiteOutput(result=_described(opened[0], order, allowed)), b""
+        program = self._turns.program_of(model)
+        examples = self._examples_of(order, allowed, program, opened, notes)
+        if policy.max_epsilon or policy.max_example_epsilon or model.terms.settings.example_privacy:
+            self._store.put_once(layout.begun(attempt), b"")  # from here on, a failure costs as much as a result
+        try:
+            with self._limit_features(program, order.site, deadline):
+                output, update, *_ = self._turns.take(
+                    order,
+                    model,
+                    weights.decode_as_views(body),
+                    examples,
+                    allowed,
+                    hides_failures=policy.max_epsilon is not None,
+                    deadline=deadline,
+                    clock=self._clock,
+                    note=notes.append,
+                    metrics_noise=rules.choose_metrics_noise(policy, order.terms),
+                )
+        except UpdateLate as error:
+            remedy = (
+                "set instance_type, for a longer job" if deadline < order.deadline else "ask for a longer --device-wait"
+            )
+            raise WorkRefused(f"{error}: {remedy}", code="failed") from error
+        columns = None if output.update is None else _order_of(examples.columns, order.terms.run_id)
+        result = output.result.model_copy(update={"input_order": columns})
+        return SiteOutput(result=result, update=output.update), update
+
+    def _limit_features(self, program: Program, site: str, deadline: float) -> AbstractContextManager[None]:
+        """Stop the frozen layers at the deadline. With heavy ones, a single step or measurement can outlast a function."""
+
+        def refuse_if_late() -> None:
+            if self._clock() > deadline:
+                raise UpdateLate("the time ran out while the frozen layers computed features", client=site)
+
+        return program.guard_features(refuse_if_late) if isinstance(program, TrainingProgram) else nullcontext()
+
+    def _examples_of(
+        self, order: SiteOrder, allowed: TaskPolicy, program: Program, opened: tuple[Path, str], notes: list[str]
+    ) -> ClientExamples:
+        spec, (folder, data) = program.spec, opened
+        rules.check_own_order(allowed, spec)
+        wanted = (folder, data, spec, allowed.read, order.site)
+        is_new = self._examples is None or self._examples[0] != wanted
+        # A trainer's `read` may find other examples although no visible file has changed.
+        if self._examples is None or is_new or spec.reads_own_data:
+            self._examples = None  # so that two data sets are never in memory
+            if spec.reads_own_data:
+                self._examples = wanted, read_by_trainer(folder, program, order.site, allowed.read)
+            else:
+                self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
+            notes += self._examples[1].notes if is_new else ()
+        return self._examples[1]
+
+    def _read(self, file: StoredFile) -> bytes:
+        return read_verified(self._store, file.key, file.sha256)
+
+
+def _order_of(columns: Sequence[str], run_id: str) -> str | None:
+    """Return the checksum by which a run compares its sites' columns; None if they have no names."""
+    if all(name.isdigit() or not name for name in columns):
+        return None
+    return hashlib.sha256(json.dumps([run_id, *map(plain, columns)]).encode()).hexdigest()
+
+
+def _code_of(error: Exception) -> RefusalCode:
+    if isinstance(error, WorkRefused):
+        return error.code
+    return "data" if isinstance(error, DataFileInvalid) else "failed"
+
+
+def _described(folder: Path, order: SiteOrder, allowed: TaskPolicy) -> SiteResult:
+    """Return the answer to a question about the site's tables."""
+    question = order.terms.question
+    if question is None:
+        return SiteResult(columns=describing.columns_of(folder, allowed.read, allowed.min_group))
+    numbers = describing.tally_of(folder, allowed.read, question, allowed.min_group)
+    return SiteResult(tally=encode_tally(numbers, order.terms, order.site, order.peers))

@@ -1,0 +1,125 @@
+"""Copy the CDK application: into the user's cache for building, or into a folder for editing."""
+
+import hashlib
+import json
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.application.sources import read_application
+from edgetrain.common.user_cache import cache_folder, writable_folder
+from edgetrain.common.whole_files import create_folder, write_files
+from edgetrain.errors import UsageError
+
+SETTINGS: Final = "cdk.json"
+#: Lists a copy's files with their SHA-256, in the format of `sha256sum --check`.
+SUMS: Final = ".application.sha256"
+#: Folders that building, deploying and running create in a copy.
+MADE: Final = frozenset({"node_modules", "build", "cdk.out", "dist", ".edgetrain", "__pycache__"})
+#: Number of copies in the cache: the versions used last.
+KEPT: Final = 3
+
+
+def cached_application() -> Path:
+    """Return the copy in the user's cache; write it first if it is missing. Its folder is named by a hash of its content.
+
+    Raises:
+        UsageError: the cache cannot be written.
+    """
+    files = read_application()
+    sums = _sums(files)
+    try:
+        folder = writable_folder("application") / _sum(sums.encode())[:16]
+        if not folder.is_dir():
+            with create_folder(folder) as unfinished:
+                _write(files, sums, unfinished)
+        os.utime(folder)
+    except OSError as error:
+        raise UsageError(
+            f"the application cannot be unpacked to {cache_folder('application')} ({error.strerror or error}): "
+            "set XDG_CACHE_HOME to a writable folder"
+        ) from error
+    _prune(folder)
+    return folder
+
+
+def _prune(current: Path) -> None:
+    others = [path for path in current.parent.iterdir() if path != current and not path.name.startswith(".")]
+    for old in sorted(others, key=lambda path: path.stat().st_mtime, reverse=True)[KEPT - 1 :]:
+        shutil.rmtree(old, ignore_errors=True)
+
+
+def write_application(folder: Path) -> None:
+    """Write the application into a new or empty folder, or over an unchanged copy, which may be of an earlier version.
+
+    Raises:
+        UsageError: `folder` contains other files, or cannot be written.
+    """
+    files = read_application()
+    files[SETTINGS] = _run_by_this_python(files[SETTINGS])
+    try:
+        for name in _untouched(folder) - files.keys():
+            (folder / name).unlink(missing_ok=True)
+        _write(files, _sums(files), folder)
+    except OSError as error:
+        raise UsageError(f"the application cannot be written to {folder}: {error.strerror}") from error
+
+
+def _run_by_this_python(settings: bytes) -> bytes:
+    """Set this Python in the settings of the CDK's command line. It has the packages that the application imports; others may not."""
+    changed = {**json.loads(settings), "app": f"{shlex.quote(sys.executable)} app.py"}
+    return (json.dumps(changed, indent=2) + "\n").encode()
+
+
+def _write(files: Mapping[str, bytes], sums: str, folder: Path) -> None:
+    """Write the files and their checksums. The checksums come first, so that an interrupted copy is recognised."""
+    write_files(folder, {SUMS: sums.encode(), **files})
+
+
+def _untouched(folder: Path) -> frozenset[str]:
+    """Return the files of the copy in `folder`; an empty set if the folder is empty or missing.
+
+    Raises:
+        UsageError: it contains something else, or a file of the copy was changed.
+    """
+    if not folder.exists() or (folder.is_dir() and not any(folder.iterdir())):
+        return frozenset()
+    written = _read_sums(folder)
+    if not written:
+        raise UsageError(f"{folder} is not empty: choose a new or empty folder")
+    changed = next((name for name, path in _found(folder) if written.get(name) != _sum(path.read_bytes())), None)
+    if changed is not None:
+        raise UsageError(f"{folder} contains a modified application ({changed}): choose a new or empty folder")
+    return frozenset(written)
+
+
+def _found(folder: Path) -> Iterator[tuple[str, Path]]:
+    """Yield the name and path of all files in a copy except build results."""
+    for parent, folders, files in os.walk(folder):
+        folders[:] = sorted(set(folders) - MADE)
+        for file in sorted(files):
+            path = Path(parent, file)
+            name = path.relative_to(folder).as_posix()
+            if name != SUMS:
+                yield name, path
+
+
+def _sums(files: Mapping[str, bytes]) -> str:
+    return "".join(f"{_sum(body)}  {name}\n" for name, body in files.items())
+
+
+def _read_sums(folder: Path) -> Mapping[str, str]:
+    """Return path -> SHA-256 (hex) of a copy's original files; an empty mapping if `folder` has no copy."""
+    try:
+        lines = (folder / SUMS).read_text().splitlines()
+    except (OSError, UnicodeDecodeError):
+        return {}
+    return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
+
+
+def _sum(body: bytes) -> str:
+    return hashlib.sha256(body).hexdigest()

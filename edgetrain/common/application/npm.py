@@ -1,0 +1,71 @@
+"""Install the application's npm packages: the first detector, fonts for generated writers, the CDK's command line."""
+
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.application.node import command_of, node_environment
+from edgetrain.common.application.places import application_dir
+from edgetrain.common.locks import locked
+from edgetrain.errors import BuildFailed, NodeMissing
+
+LOCK: Final = "package-lock.json"
+#: npm writes this file at the end of an installation.
+INSTALLED: Final = Path("node_modules", ".package-lock.json")
+LAST_LINES: Final = 12
+
+
+def npm_package(name: str) -> Path:
+    """Return the folder of an npm package of the application; install the application's packages if it is missing.
+
+    Raises:
+        NodeMissing: they have to be installed, and there is no Node.js (or no npm).
+        BuildFailed: npm could not install them.
+    """
+    project = application_dir()
+    package = project / "node_modules" / name
+    if not package.is_dir():
+        with locked(project / LOCK):
+            if not package.is_dir():
+                sys.stderr.write("edgetrain: installing the application's npm packages (the first time)\n")
+                run_npm(project, "ci", "--omit=dev")
+    return package
+
+
+def run_npm(folder: Path, *words: str) -> None:
+    """Run `npm WORD...` in a folder.
+
+    Raises:
+        NodeMissing: there is no Node.js, or no npm.
+        BuildFailed: npm failed; the message ends with its last lines.
+    """
+    npm, environment = npm_command()
+    done = subprocess.run(
+        [*npm, *words],
+        cwd=folder,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        check=False,
+    )
+    if done.returncode:
+        lines = [line.strip() for line in done.stdout.splitlines() if line.strip()][-LAST_LINES:]
+        last = "; ".join(lines) or f"exit code {done.returncode}"
+        raise BuildFailed(f"`npm {' '.join(words)}` failed in {folder}: {last}")
+
+
+def npm_command() -> tuple[list[str], dict[str, str]]:
+    """Find npm next to the CDK's Node.js; return its command and its environment.
+
+    Raises:
+        NodeMissing: see `run_npm`.
+    """
+    environment = node_environment()
+    command = command_of("npm", environment)
+    if command is None:
+        raise NodeMissing("npm was not found: install it together with Node.js")
+    return command, environment

@@ -1,0 +1,136 @@
+"""Show which phase a slow build is in, and for how long it has run: on a terminal in one line, elsewhere in a line now and then."""
+
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from time import monotonic
+from typing import Final, TypeVar
+
+from edgetrain.common.quiet import STANDARD_ERROR, aloud, outside
+from edgetrain.common.text.printable import printable
+
+Note = TypeVar("Note", bound=Callable[..., None])
+
+IMPORTING, BUILDING, CONVERTING, CHECKING, FREEZING = PHASES = (
+    "importing TensorFlow",
+    "building the Keras model",
+    "converting it",
+    "checking it against Keras",
+    "preparing it for publication",
+)
+#: A shorter build shows nothing.
+QUIET_SECONDS = 5.0
+TICK_SECONDS: Final = 0.25
+#: A log gets a line for each phase, and another one after this time.
+LINE_SECONDS: Final = 20.0
+THREAD: Final = "edgetrain-phases"
+#: The attribute that `on_standard_error` sets.
+MARK: Final = "is_on_standard_error"
+CLEAR: Final = "\r\x1b[K"
+
+
+def on_standard_error(note: Note) -> Note:
+    """Mark a function that prints its notes to standard error. If that is a terminal, a build draws its progress there."""
+    setattr(note, MARK, True)
+    return note
+
+
+class Display:
+    """The progress of one build."""
+
+    def __init__(self, note: Callable[[str], None], task: str, before: "Display | None" = None) -> None:
+        """`before`: the display of an earlier part of this build, which has ended."""
+        self._note, self._task, self._began = note, printable(task), monotonic()
+        self.phase: str | None = None
+        self.seconds: float = 0.0 if before is None else before.seconds
+        self._began -= self.seconds
+        #: The phase and the time of the last line in a log.
+        self.last: tuple[str | None, float] = (None, 0.0) if before is None else before.last
+        self._lock, self._drawn = threading.RLock(), ""
+        is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
+        self._is_live = is_watched and os.isatty(STANDARD_ERROR)
+
+    def tick(self) -> None:
+        """Show the progress, if it is time for that."""
+        with self._lock:
+            self.seconds = monotonic() - self._began
+            phase, seconds = self.phase, self.seconds
+            if phase is None or seconds < QUIET_SECONDS:
+                return
+            text = f"Building {self._task}: {seconds:.0f} s, phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}"
+            if self._is_live:
+                with outside() as terminal:
+                    width = os.get_terminal_size(terminal).columns or len(text) + 1
+                    if text != self._drawn:
+                        os.write(terminal, f"{CLEAR}{text[: width - 1]}".encode())
+                self._drawn = text
+            elif phase != self.last[0] or seconds >= self.last[1] + LINE_SECONDS:
+                self.last = phase, seconds
+                self._write_line(text)
+
+    def _write_line(self, text: str) -> None:
+        if getattr(self._note, MARK, False) and sys.stderr is sys.__stderr__:
+            with outside() as log:  # `aloud` would also let through what TensorFlow writes in that moment
+                os.write(log, f"{text}\n".encode())
+        else:
+            with aloud():
+                self._note(text)
+
+    def note(self, text: str) -> None:
+        """Show a note, in place of the line of progress."""
+        with self._lock:
+            self.clear()
+            self._note(text)
+
+    def clear(self) -> None:
+        """Remove the line from the terminal."""
+        if self._drawn:
+            with outside() as terminal:
+                os.write(terminal, CLEAR.encode())
+            self._drawn = ""
+
+
+class _Current(threading.local):
+    display: Display | None = None
+    #: That of executing a task's file, which the next build continues.
+    before: Display | None = None
+
+
+_CURRENT: Final = _Current()
+
+
+def phase(name: str) -> None:
+    """Begin one of `PHASES`."""
+    if _CURRENT.display is not None:
+        _CURRENT.display.phase = name
+        _CURRENT.display.tick()  # some phases keep other threads from running
+
+
+@contextmanager
+def shown(
+    note: Callable[[str], None] | None, task: str, *, is_continued: bool = False
+) -> Iterator[Callable[[str], None]]:
+    """Show the phases that begin in the block. `note` may be called from another thread. Yields the function for other notes.
+
+    `is_continued`: the block executes a task's file, and its time counts for the build that follows.
+    """
+    if note is None or _CURRENT.display is not None:
+        yield note or (lambda _: None)
+        return
+    display, ended = Display(note, task, _CURRENT.before), threading.Event()
+
+    def tick() -> None:
+        while not ended.wait(TICK_SECONDS):
+            display.tick()
+
+    _CURRENT.display, thread = display, threading.Thread(target=tick, name=THREAD, daemon=True)
+    thread.start()
+    try:
+        yield display.note
+    finally:
+        ended.set()
+        thread.join()
+        display.clear()
+        _CURRENT.display, _CURRENT.before = None, display if is_continued and display.phase else None

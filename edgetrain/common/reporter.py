@@ -1,0 +1,78 @@
+"""Where the SDK shows its notes and its progress: on standard error, in the command line's console, or nowhere."""
+
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import TYPE_CHECKING, Final, Protocol
+
+from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.printable import printable
+
+if TYPE_CHECKING:
+    from edgetrain.contracts.quality import Verdict
+
+#: Takes the number of things that are done, and their total.
+Counter = Callable[[int, int], None]
+
+
+class Reporter(Protocol):
+    """Shows what a long call is doing."""
+
+    def note(self, text: str, /) -> None:
+        """Show one line. The progress of a slow build comes from another thread."""
+        ...
+
+    def counting(self, title: str) -> AbstractContextManager[Counter]:
+        """Show a progress bar during the block."""
+        ...
+
+
+class Notes:
+    """Passes notes to a function, and shows no progress."""
+
+    def __init__(self, note: Callable[[str], None]) -> None:
+        self.note = note
+
+    @contextmanager
+    def counting(self, title: str) -> Iterator[Counter]:  # noqa: ARG002
+        """See `Reporter`."""
+        yield lambda _done, _total: None
+
+
+class Bars:
+    """Writes notes to standard error, and progress bars if that is a terminal or a notebook."""
+
+    @on_standard_error
+    def note(self, text: str) -> None:
+        """See `Reporter`."""
+        from tqdm import tqdm
+
+        tqdm.write("\n".join(map(printable, text.splitlines())), file=sys.stderr)
+
+    @contextmanager
+    def counting(self, title: str) -> Iterator[Counter]:
+        """See `Reporter`."""
+        from tqdm import tqdm
+
+        is_watched = sys.stderr.isatty() or "ipykernel" in sys.modules
+        with tqdm(desc=printable(title), unit="", disable=not is_watched, file=sys.stderr) as bar:
+
+            def count(done: int, total: int) -> None:
+                bar.total = total
+                bar.update(done - bar.n)
+
+            yield count
+
+
+SILENT: Final = Notes(lambda _: None)
+
+
+def note_verdict(reporter: Reporter, verdict: "Verdict | None", *, is_promoted: bool = False) -> None:
+    """Show how good a model is, if it was measured."""
+    for sentence in () if verdict is None else verdict.sentences(is_promoted=is_promoted):
+        reporter.note(sentence)
+
+
+def choose_reporter(progress: bool | Reporter) -> Reporter:
+    """Return the reporter for the argument `progress`."""
+    return (Bars() if progress else SILENT) if isinstance(progress, bool) else progress

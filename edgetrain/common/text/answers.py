@@ -1,0 +1,72 @@
+"""Recognise yes and no in a column, however its owners spell them: `yes`/`no`, `1`/`0`, `TRUE`/`FALSE`, `Y`/`N`."""
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.values import ANSWERS, BOOLEANS, number_of
+
+DIGITS: Final = {"1": True, "0": False}
+#: Spellings that mean nothing else. `F` and `N` may also be a sex and a direction.
+WORDS: Final = {**BOOLEANS, "yes": True, "no": False}
+EVERY: Final = {**ANSWERS, **DIGITS}
+
+
+def answers_among(values: Iterable[str]) -> dict[str, bool]:
+    """Return those of a column's values that mean yes or no, by their plain form.
+
+    1 and 0 count unless there are other numbers. Spellings such as `Y` and `N` count if the column has only pairs of answers.
+    """
+    keys = [*dict.fromkeys(map(plain, values))]
+    meanings = [EVERY.get(key) for key in keys]
+    if None not in meanings and meanings.count(True) == meanings.count(False):
+        return {key: EVERY[key] for key in keys}
+    has_numbers = any(key not in DIGITS and number_of(key) is not None for key in keys)
+    return {key: EVERY[key] for key in keys if key in WORDS or (key in DIGITS and not has_numbers)}
+
+
+def one_spelling(values: Iterable[str]) -> dict[str, str]:
+    """Return the spelling that stands for each value: itself, or for an answer the first word with its meaning."""
+    values = sorted(values, key=lambda value: plain(value) in DIGITS)
+    answers, first = answers_among(values), dict[bool, str]()
+    return {
+        value: first.setdefault(answers[plain(value)], value) if plain(value) in answers else value for value in values
+    }
+
+
+def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
+    """Return, for each of a column's values that is an answer, the position of the only `known` value with its meaning."""
+    theirs, own = answers_among(known), answers_among(values)
+    if len(theirs) == len(known) == len(DIGITS) and all(plain(value) in EVERY for value in values):
+        own = EVERY  # a few rows may have only one of the two
+    places = {
+        meaning: [at for at, name in enumerate(known) if theirs.get(plain(name)) is meaning]
+        for meaning in (False, True)
+    }
+    found = {value: places[own[plain(value)]] for value in values if plain(value) in own}
+    return {value: same[0] for value, same in found.items() if len(same) == 1}
+
+
+def place_answers(known: Sequence[str]) -> dict[str, int]:
+    """Return the spellings of yes and no that mean one of the `known` values, with its position. No other row has a say in this."""
+    theirs = answers_among(known)
+    spellings = EVERY if len({*theirs.values()}) == len(DIGITS) else WORDS | DIGITS
+    has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)
+    places = {
+        meaning: [at for at, name in enumerate(known) if theirs.get(plain(name)) is meaning]
+        for meaning in (False, True)
+    }
+    return {
+        word: places[meaning][0]
+        for word, meaning in spellings.items()
+        if len(places[meaning]) == 1 and not (has_numbers and word in DIGITS)
+    }
+
+
+def in_order(classes: Iterable[str]) -> list[str]:
+    """Sort the names of classes. No and yes come first, so that their numbers are 0 and 1."""
+    names = sorted(classes, key=plain)
+    answers = answers_among(names)
+    if sorted(answers.values()) != [False, True]:
+        return names
+    return sorted(names, key=lambda name: int(answers.get(plain(name), len(answers))))

@@ -1,0 +1,124 @@
+"""Find the class of a label, in any common spelling."""
+
+import math
+import re
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.common.text.values import ANSWERS
+
+#: How many characters of a label an error message shows.
+LONGEST: Final = 40
+OTHER_CLASSES: Final = "of classes that the task does not have"
+
+
+class Classes:
+    """The classes of a task, numbered from 0. Without names, every whole number from 0 is a class.
+
+    Text is a class's name, or else its number. If all names are numbers themselves (`3`, `4`, `5`), text can only be a name: the author of
+    a `0` would mean another class. The same holds if the classes are `yes` and `no`, in this order: 1 would be `no`. True and false mean
+    yes and no.
+    """
+
+    def __init__(self, names: Sequence[str]) -> None:
+        self._names = tuple(names)
+        self._exact = {name: number for number, name in enumerate(self._names)}
+        compared = [plain(name) for name in self._names]
+        self._plain = {name: number for number, name in enumerate(compared) if compared.count(name) == 1}
+        values = [_value(name) for name in self._names]
+        self._values = {value: number for number, value in enumerate(values) if value is not None}
+        answers = [{"1": True, "0": False}.get(name, ANSWERS.get(name)) for name in compared]
+        self._is_yes_first = answers == [True, False]
+        #: The classes that mean yes and no, if there are no other classes.
+        self._answers = {answers[0]: 0, answers[1]: 1} if self._is_yes_first or answers == [False, True] else {}
+        self._only_names = bool(names) and (None not in values or self._is_yes_first)
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """Return the classes' names, in the order of their numbers."""
+        return self._names
+
+    def number_of(self, label: object) -> int | None:
+        """Return a label's class: text by its name, or else by its number (`1` or `1.0`). None: there is no such class."""
+        if isinstance(label, bool):
+            return self._answers.get(label)
+        if not isinstance(label, str):
+            return self._counted(label)
+        compared = plain(label)
+        number = self._exact.get(label, self._plain.get(compared))
+        if number is None and compared in ANSWERS:
+            number = self._answers.get(ANSWERS[compared])
+        if number is not None:
+            return number
+        value = _value(label)
+        if value in self._values or self._only_names:
+            return None if value is None else self._values.get(value)
+        return self._counted(value)
+
+    def numbers_of(self, labels: npt.NDArray[Any]) -> tuple[npt.NDArray[np.int64], int | None]:
+        """Return the classes of labels [n], and the first row without one (its number is -1)."""
+        if labels.dtype.kind in "iu" and labels.size and labels.min() >= 0 and labels.max() < len(self._names):
+            return labels.astype(np.int64).reshape(-1), None
+        different, rows = np.unique(labels, return_inverse=True)
+        numbers = [self.number_of(label) for label in different.tolist()]
+        by_row = np.array([-1 if number is None else number for number in numbers], np.int64)[rows.reshape(-1)]
+        unknown = np.flatnonzero(by_row < 0)
+        return by_row, int(unknown[0]) if len(unknown) else None
+
+    def find_new(self, labels: Collection[str]) -> list[str]:
+        """Return those of some data's labels that are further classes.
+
+        A number among named classes is one only if the first class occurs, too. Otherwise all labels may count from 1.
+        """
+        numbers = {label: self.number_of(label) for label in labels}
+        counts_from_0 = 0 in numbers.values()
+
+        def is_class(value: float | None) -> bool:
+            if value is None or (self._only_names and self._values):
+                return True
+            return counts_from_0 and value.is_integer() and value >= len(self._names)
+
+        return [
+            label for label, number in numbers.items() if number is None and plain(label) and is_class(_value(label))
+        ]
+
+    def expected(self) -> str:
+        """List the valid labels, for the end of an error message."""
+        if not self._names:
+            return "a class's number, from 0"
+        return f"one of {listed(self._names)}" + ("" if self._only_names else f", or 0 to {len(self._names) - 1}")
+
+    def refusal(self, label: object) -> str:
+        """Return the end of an error message: the label, the classes, and a hint if labels seem to count from 1."""
+        shown = repr(label if not isinstance(label, str) or len(label) <= LONGEST else f"{label[:LONGEST]}...")
+        past = _value(str(label)) == len(self._names) and not self._only_names
+        hint = " (classes are numbered from 0)" if past else ""
+        if self._is_yes_first and _value(str(label)) in (0, 1):
+            hint = f" (1 may mean {self._names[0]}, or class 1, which is {self._names[1]})"
+        return f"has label {shown}: expected {self.expected()}{hint}"
+
+    def _counted(self, label: object) -> int | None:
+        if not isinstance(label, int | float):
+            return None
+        most = len(self._names) - 1 if self._names else np.iinfo(np.int32).max
+        return int(label) if 0 <= label <= most and label == int(label) else None
+
+
+def note_other_classes(counts: Mapping[str, int], remarks: Remarks, what: str = "examples") -> None:
+    """Add the remark about the skipped examples of each class."""
+    for name, count in counts.items():
+        remarks.add(f"Skipped {what} {OTHER_CLASSES}", f"{name}: {count:,}" if len(counts) > 1 else name, count)
+
+
+def _value(text: str) -> float | None:
+    """Parse text as a finite number, or return None. `1,0` is 1 in countries with decimal commas."""
+    try:
+        value = float(re.sub(r",0$", "", text))
+    except ValueError:
+        return None
+    return value if math.isfinite(value) else None

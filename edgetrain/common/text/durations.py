@@ -1,0 +1,58 @@
+"""Read and write durations such as `90s`, `10m`, `2h` and `1d`."""
+
+import re
+from collections.abc import Mapping
+from datetime import timedelta
+from typing import Final, Literal
+
+from edgetrain.common.text.names import plain
+from edgetrain.errors import UsageError
+
+TimeUnit = Literal["s", "ms", "us", "ns", "min", "h", "d"]
+SECONDS: Final[Mapping[TimeUnit, float]] = {
+    "s": 1,
+    "ms": 1e-3,
+    "us": 1e-6,
+    "ns": 1e-9,
+    "min": 60,
+    "h": 3600,
+    "d": 86_400,
+}
+SPELLINGS: Final[Mapping[TimeUnit, str]] = {
+    "ms": "ms(ecs?)?|millis(econds?)?",
+    "us": "[uμ]s(ecs?)?|micros(econds?)?",
+    "ns": "ns(ecs?)?|nanos(econds?)?",
+    "s": "s|secs?|seconds?",
+    "min": "mins?|minutes?",
+    "h": "h|hours?",
+    "d": "d|days?",
+}
+#: A number and a word. A comma before three digits may separate thousands, so it is not read.
+QUANTITY: Final = re.compile(r"(\d{1,12}(?:\.\d*|,\d\d?)?|\.\d+) ?([a-zμ]*)")
+
+
+def split_quantity(given: object) -> tuple[float, str]:
+    """Return the number and the unit of a text such as `2.5 kHz`, or 0 if it is no such text."""
+    match = QUANTITY.fullmatch(plain(str(given)))
+    return (float(match[1].replace(",", ".")), match[2]) if match else (0, "")
+
+
+def find_seconds(given: object) -> float | None:
+    """Return the seconds of a number with a unit of time, or None."""
+    number, word = split_quantity(given)
+    word = "min" if word == "m" else word
+    return next((number * SECONDS[unit] for unit, pattern in SPELLINGS.items() if re.fullmatch(pattern, word)), None)
+
+
+def parse_duration(given: str | timedelta, name: str = "the duration") -> int:
+    """Return a duration in whole seconds, or raise a `UsageError` that begins with `name`."""
+    seconds = given.total_seconds() if isinstance(given, timedelta) else find_seconds(given)
+    if seconds is None or seconds < 1:
+        raise UsageError(f"{name} is {given!r}: expected at least a second, with its unit, such as 90s, 10m, 2h or 1d")
+    return round(seconds)
+
+
+def format_duration(seconds: int) -> str:
+    """Format seconds in the largest unit that divides them, as `parse_duration` reads them."""
+    units: tuple[TimeUnit, ...] = ("d", "h", "min", "s")
+    return next(f"{seconds // SECONDS[unit]:.0f}{unit}" for unit in units if seconds % SECONDS[unit] == 0)

@@ -1,0 +1,75 @@
+"""Track the lines and columns of a JSON stream, and find the error that ended its parsing."""
+
+from typing import BinaryIO, Final
+
+from edgetrain.common.text.json_faults import Fault, fault_at
+from edgetrain.common.text.json_text import JsonInvalid, place_fault
+
+#: Bytes kept before the last part, to show the text around an error.
+KEPT: Final = 256
+#: yajl, ijson's parser, shows the text around the position where it stopped: this many characters before it, the first ones blank.
+SHOWN_BEFORE, BLANKS = 40, 10
+#: Bytes of UTF-8 that continue a character.
+CONTINUED: Final = bytes(range(0x80, 0xC0))
+
+
+class PlacedStream:
+    """A UTF-8 stream that tracks the position of its last part."""
+
+    def __init__(self, opened: BinaryIO) -> None:
+        self._opened = opened
+        self._line, self._column = 1, 1  # of the first byte that is kept
+        self._held, self._part = b"", b""
+
+    def read(self, size: int = -1) -> bytes:
+        """Read the next part."""
+        part = self._opened.read(size)
+        if part:
+            left = max(0, len(self._held) - KEPT)
+            self._move(self._held[:left])
+            self._held, self._part = self._held[left:] + part, part
+        return part
+
+    def invalid(self, error: Exception) -> JsonInvalid:
+        """Return the line, column and cause of the error that ended ijson's parsing."""
+        reported = error.args[0] if error.args else ""
+        message = reported if isinstance(reported, bytes) else str(reported).encode()
+        held = self._held.lstrip(CONTINUED)
+        if b"premature EOF" in message:
+            stop = len(held)
+        else:
+            shown = message.split(b"\n")[1][BLANKS:] if b"\n" in message else b""
+            blank = b" " * SHOWN_BEFORE + self._part.replace(b"\n", b" ").replace(b"\r", b" ")
+            stop = blank.find(shown) - BLANKS + len(held) - len(self._part)
+            if not shown or shown not in blank:
+                return JsonInvalid(self._line, self._column, "the following text is not valid JSON")
+        text = held.decode(errors="replace")
+        fault = _fault(text, len(held[:stop].decode(errors="replace")), message)
+        return place_fault(text, fault, self._line, self._column)
+
+    def _move(self, passed: bytes) -> None:
+        lines = passed.count(b"\n")
+        rest = passed[passed.rfind(b"\n") + 1 :]
+        characters = len(rest) if rest.isascii() else len(rest.translate(None, CONTINUED))
+        self._line, self._column = self._line + lines, (1 if lines else self._column) + characters
+
+
+def _fault(text: str, stop: int, message: bytes) -> Fault:
+    """Find the token at which a parser stopped: for most errors it reports the token's end, for some its beginning."""
+    if b"premature EOF" in message:
+        return fault_at(text, len(text))
+    if b"invalid bytes" in message:
+        return Fault(text.find("\ufffd", max(0, stop - 4)), "this is not UTF-8: expected text saved as UTF-8")
+    if b"overflow" in message:
+        return Fault(stop, "this number is too large: expected at most 64 bits")
+    if b"invalid character inside string" in message or b"comment" in message:
+        return fault_at(text, stop)
+    if b"'\\" in message:
+        return fault_at(text, text.rfind("\\", 0, stop))
+    if b"after key and value" in message:
+        return fault_at(text, stop - 2 if text[stop - 2] == '"' and text[stop - 1].strip() else stop)
+    place = stop - 1
+    if text[place] == '"':
+        while (place := text.rfind('"', 0, place)) > 0 and text[place - 1] == "\\":
+            pass
+    return fault_at(text, max(0, place), beyond=b"trailing garbage" in message)

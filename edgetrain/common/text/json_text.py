@@ -1,0 +1,90 @@
+"""Parse JSON strictly: no duplicate names in an object, and no number that is not finite."""
+
+import json
+import math
+import re
+from typing import Any, Final
+
+from edgetrain.common.text.json_faults import Fault, fault_at, no_number, words_around
+
+#: Tokens: quoted strings, punctuation, and bare words and numbers.
+PIECES: Final = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[{}\[\],:]|[^\s{}\[\],:"]+', re.DOTALL)
+#: How much text is searched for the position of an error: the search is ten times slower than parsing.
+LOOKED_AT: Final = 2**20
+LITERALS: Final = ("true", "false", "null")
+
+
+class JsonInvalid(ValueError):
+    """The text is not JSON; the message has line and column, counted from 1, the cause, and the text around it."""
+
+    def __init__(self, line: int, column: int, cause: str, near: str = "") -> None:
+        super().__init__(f"line {line}, column {column}: {cause}" + (f" (near {near!r})" if near else ""))
+        self.line, self.column, self.cause = line, column, cause
+
+
+class _Refused(ValueError):
+    """Text that is valid JSON but refused by this parser, with the reason."""
+
+
+def parse_json(text: str) -> Any:
+    """Parse text.
+
+    Raises:
+        JsonInvalid: it is not JSON, an object has a name twice, or a number is not finite.
+    """
+    try:
+        return json.loads(text, object_pairs_hook=_once, parse_constant=_finite, parse_float=_finite)
+    except json.JSONDecodeError as error:
+        fault = fault_at(text, error.pos, beyond=error.msg == "Extra data")
+    except _Refused as error:
+        fault = _refused_at(text) or Fault(0, str(error))
+    except RecursionError:
+        fault = Fault(0, "lists or objects are nested too deeply")
+    except ValueError:  # Python's limit on digits
+        fault = Fault(0, "a whole number has thousands of digits")
+    raise place_fault(text, fault)
+
+
+def place_fault(text: str, fault: Fault, line: int = 1, column: int = 1) -> JsonInvalid:
+    """Return an error with line and column. `line` and `column` are those of the text's first character."""
+    lines = text.count("\n", 0, fault.place)
+    within = fault.place - (text.rfind("\n", 0, fault.place) + 1)
+    place = (line + lines, within + (1 if lines else column))
+    return JsonInvalid(*place, fault.cause, words_around(text, fault.place))
+
+
+def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    document = dict(pairs)
+    if len(document) < len(pairs):
+        raise _Refused("an object has a name twice: expected it only once")
+    return document
+
+
+def _finite(word: str) -> float:
+    value = float(word)
+    if not math.isfinite(value):
+        raise _Refused(no_number(word))
+    return value
+
+
+def _refused_at(text: str) -> Fault | None:
+    """Find the first duplicate name in an object, or the first number that is not finite. Up to there the text is valid JSON."""
+    names: list[set[str]] = []  # those of each open list (none) or object
+    name, place = "", 0
+    for token in PIECES.finditer(text):
+        piece = token.group()
+        if token.start() > LOOKED_AT:
+            return None
+        if piece in ("{", "["):
+            names.append(set())
+        elif piece in ("}", "]"):
+            names.pop()
+        elif piece == ":":
+            if (decoded := json.loads(name, strict=False)) in names[-1]:
+                return Fault(place, f"{decoded!r} is given twice: expected it only once")
+            names[-1].add(decoded)
+        elif piece[0] == '"':
+            name, place = piece, token.start()
+        elif piece not in (",", *LITERALS) and not math.isfinite(float(piece)):
+            return Fault(token.start(), no_number(piece))
+    return None

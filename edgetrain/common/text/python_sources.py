@@ -1,0 +1,159 @@
+"""Read a user's Python file without executing it: the file, the modules in its folder that it imports, and models that it reads."""
+
+import ast
+import dis
+import hashlib
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
+from importlib.util import resolve_name
+from pathlib import Path
+from types import CodeType
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.text.decoding import encoding_of
+from edgetrain.contracts.trainers import TrainerFile
+
+INIT: Final = "__init__.py"
+#: Extensions of files that affect a program, unlike data.
+READ: Final = (".keras", ".h5", ".hdf5", ".safetensors", ".json", ".toml", ".txt", ".yaml", ".yml")
+#: A program's id covers the versions of these modules separately (`edgetrain.tasks.compiler.built_programs`).
+OURS: Final = "edgetrain"
+#: A smaller file could be written twice within one tick of the file system's clock.
+REMEMBERED_BYTES: Final = 64 * limits.MIB
+
+
+def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Path]:
+    """Return module name -> source for the file and every module of its folder that it imports, directly or indirectly, even in a function.
+
+    Files with a model or settings that the source names are included by their places, because they may be large. The file itself has an
+    empty name. For an installed task, `module` is the full name of its module, and the others are those of its package.
+    """
+    root = file.parent
+    if module is not None:
+        root = file.parents[module.count(".") + (file.name == INIT)]
+    package = None if module is None else module.partition(".")[0]
+    sources: dict[str, bytes | Path] = {}
+    waiting = [("", module or "", file)]
+    while waiting:
+        name, full_name, path = waiting.pop()
+        if name not in sources:
+            source = sources[name] = _recoded(path.read_bytes())
+            parent = full_name if path.name == INIT else full_name.rpartition(".")[0]
+            nodes = list(ast.walk(tree_of(source)))
+            sources |= _named_files(nodes, path.parent)
+            for imported in _imported(nodes, parent):
+                top, beside = imported.partition(".")[0], file_of_module(root, imported)
+                if beside is not None and beside != file and top != OURS and package in (None, top):
+                    waiting.append((imported, imported, beside))
+    return sources
+
+
+def files_of(file: Path) -> dict[str, bytes | Path]:
+    """Return the result of `read_sources` by paths relative to the file's folder. Files that the source names outside it are left out."""
+    files = {}
+    for name, body in read_sources(file).items():
+        module = file_of_module(file.parent, name) if name and isinstance(body, bytes) else None
+        path = Path(name or file.name) if module is None else module.relative_to(file.parent)
+        if not path.is_absolute() and ".." not in path.parts:
+            files[path.as_posix()] = body
+    return files
+
+
+def content_of(source: bytes | Path) -> bytes:
+    """Return the bytes of one of a task's sources."""
+    return source if isinstance(source, bytes) else source.read_bytes()
+
+
+def digest_of(sources: Mapping[str, bytes | Path]) -> str:
+    """Return the SHA-256 of a task's sources, in hex; if there is only one file, that of the file."""
+    digests = {
+        name: hashlib.sha256(source).hexdigest() if isinstance(source, bytes) else entry_of(source).sha256
+        for name, source in sources.items()
+    }
+    return (
+        digests[""] if len(digests) == 1 else hashlib.sha256(json.dumps(digests, sort_keys=True).encode()).hexdigest()
+    )
+
+
+def _recoded(source: bytes) -> bytes:
+    """Convert UTF-16, which some editors call Unicode, into UTF-8: Python does not read UTF-16 sources."""
+    encoding, mark = encoding_of(source)
+    return source if encoding == "utf-8" else source[mark:].decode(encoding, "replace").encode()
+
+
+def tree_of(source: bytes) -> ast.Module:
+    """Parse a source. One with a mistake is empty, because executing it gives a better message."""
+    try:
+        return ast.parse(source)
+    except (SyntaxError, ValueError):
+        return ast.Module([], [])
+
+
+def globals_read(source: bytes) -> frozenset[str]:
+    """Return the global names whose values a source uses anywhere, without executing it. One with a mistake has none."""
+    try:
+        return frozenset(_loaded(compile(tree_of(source), "", "exec", dont_inherit=True)))
+    except SyntaxError:
+        return frozenset()
+
+
+def _loaded(code: CodeType) -> Iterator[str]:
+    yield from (step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"))
+    for inner in code.co_consts:
+        if isinstance(inner, CodeType):
+            yield from _loaded(inner)
+
+
+def entry_of(file: Path) -> TrainerFile:
+    """Return a file's SHA-256 and size. A large file is read only once while it is unchanged."""
+    status = file.stat()
+    if status.st_size < REMEMBERED_BYTES:
+        return _entry_of(file)
+    return _remembered(file.resolve(), status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+
+
+def _entry_of(file: Path) -> TrainerFile:
+    with file.open("rb") as opened:
+        return TrainerFile(sha256=hashlib.file_digest(opened, "sha256").hexdigest(), size=opened.tell())
+
+
+@lru_cache(limits.MAX_TRAINER_FILES)
+def _remembered(file: Path, *_status: int) -> TrainerFile:
+    return _entry_of(file)
+
+
+def _named_files(nodes: Iterable[ast.AST], folder: Path) -> dict[str, Path]:
+    """Find the files that a source names, from its folder or the current one: `load_model("net.keras")`."""
+    texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+    places = {text: (folder / text, Path(text)) for text in texts if text.endswith(READ)}
+    files = {text: next((place for place in both if place.is_file()), None) for text, both in places.items()}
+    return {text: place for text, place in files.items() if place is not None}
+
+
+def _imported(nodes: Iterable[ast.AST], package: str) -> Iterator[str]:
+    """Yield the full names of possible modules in a source's imports, with the packages that contain them."""
+    for node in nodes:
+        names: list[str] = []
+        if isinstance(node, ast.Import):
+            names = [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            names = _imported_from(node, package)
+        for name in names:
+            parts = name.split(".")
+            yield from (".".join(parts[: end + 1]) for end in range(len(parts)))
+
+
+def _imported_from(node: ast.ImportFrom, package: str) -> list[str]:
+    try:
+        base = resolve_name("." * node.level + (node.module or ""), package)
+    except ImportError:  # the import starts above the package
+        return []
+    return [f"{base}.{alias.name}" for alias in node.names]
+
+
+def file_of_module(root: Path, module: str) -> Path | None:
+    """Return the file of a module below `root`, or None."""
+    place = root.joinpath(*module.split("."))
+    return next((file for file in (place / INIT, place.with_suffix(".py")) if file.is_file()), None)

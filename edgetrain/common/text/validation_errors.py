@@ -1,0 +1,116 @@
+"""Describe in one sentence what is wrong with an input."""
+
+import difflib
+import json
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Final, get_args
+
+from pydantic import ValidationError
+from pydantic.fields import FieldInfo
+
+from edgetrain.common.text.values import number_of
+from edgetrain.contracts import Contract
+from edgetrain.contracts.sample_inputs import sample_input
+from edgetrain.keys import ID_PATTERN
+
+#: Length to which a message truncates a value.
+SHOWN_CHARACTERS: Final = 60
+#: Description of `ID_PATTERN`.
+ID_CHARACTERS: Final = "1 to 64 of A-Z a-z 0-9 - _, not starting with - or _"
+#: Minimum similarity of two names for one to be treated as a typo of the other.
+ALIKE: Final = 0.75
+#: The field of the input that the Step Functions console proposes: `{"Comment": "Insert your JSON here"}`.
+PLACEHOLDER: Final = "Comment"
+
+
+def sentence_of(error: ValidationError, kind: type[Contract]) -> str:
+    """Describe the first invalid field, its value and what was expected. Misspelt fields come before missing ones."""
+    problems = error.errors(include_url=False)
+    first = min(problems, key=lambda found: (found["loc"] == (PLACEHOLDER,), found["type"] == "missing"))
+    path = [str(name) for name in first["loc"]]
+    field = ".".join(path)
+    message = first["msg"].removeprefix("Value error, ")
+    if not path:
+        return message
+    if first["type"] == "missing" and field == "task":
+        return f"task is missing: {expected_input(kind)}"
+    if field == PLACEHOLDER:
+        return f"{PLACEHOLDER} is the placeholder of the Step Functions console: remove it from the input"
+    if first["type"] == "missing":
+        return f"{field} is missing: expected a value"
+    if first["type"] == "extra_forbidden":
+        return _unknown(path, kind)
+    if first["type"] == "model_type":
+        return f"{field} is {short(first['input'])}: expected an object with {', '.join(_fields(_contract_at(path, kind)))}"
+    if first.get("ctx", {}).get("pattern") == ID_PATTERN:
+        return f"{field} is {short(first['input'])}: expected {ID_CHARACTERS}"
+    quoted = isinstance(first["input"], str) and number_of(first["input"]) is not None
+    return (
+        f"{field} is {short(first['input'])}: {message[:1].lower()}{message[1:]}{', without quotes' if quoted else ''}"
+    )
+
+
+def expected_input(kind: type[Contract]) -> str:
+    """Return the end of a message, with a valid input."""
+    return f"expected an input such as {json.dumps(sample_input(kind))}, whose data `edgetrain setup` imports"
+
+
+def short(value: Any) -> str:
+    """Return a value as it is shown in a message."""
+    text = repr(value)
+    return text if len(text) <= SHOWN_CHARACTERS else text[: SHOWN_CHARACTERS - 3] + "..."
+
+
+def _unknown(path: Sequence[str], kind: type[Contract]) -> str:
+    """Refuse an unknown field, and list the valid ones."""
+    beside = list(_fields(_contract_at(path[:-1], kind)))
+    name = ".".join(path)
+    meant = next((".".join([*path[:-1], near]) for near in _meant(path[-1], beside)), None)
+    meant = meant or next(_meant(path[-1], _nested(kind)), None)
+    return (
+        f"{name if name.isprintable() and len(name) <= SHOWN_CHARACTERS else short(name)} is not a field of "
+        f"{'.'.join(path[:-1]) or 'the input'}{f' (did you mean {meant}?)' if meant else ''}: expected one of {', '.join(beside)}"
+    )
+
+
+def _contract_at(path: Sequence[str], kind: type[Contract]) -> type[Contract]:
+    """Return the contract of a field's value."""
+    for name in path:
+        kind = _contract_of(_fields(kind)[name]) or kind
+    return kind
+
+
+def _fields(kind: type[Contract]) -> dict[str, FieldInfo]:
+    """Return a contract's fields by the names that users type."""
+    return {field.alias or name: field for name, field in kind.model_fields.items()}
+
+
+def _contract_of(field: FieldInfo) -> type[Contract] | None:
+    """Return the contract of a field's value, if it is an object."""
+    kinds = (field.annotation, *get_args(field.annotation))
+    return next((kind for kind in kinds if isinstance(kind, type) and issubclass(kind, Contract)), None)
+
+
+def _nested(kind: type[Contract], under: str = "") -> Iterator[str]:
+    """Yield all fields by their dotted names, the outer ones first."""
+    yield from (under + name for name in _fields(kind))
+    for name, field in _fields(kind).items():
+        inner = _contract_of(field)
+        if inner is not None:
+            yield from _nested(inner, f"{under}{name}.")
+
+
+def _meant(name: str, fields: Iterable[str]) -> Iterator[str]:
+    """Return the fields that match a name by another spelling, initials, a prefix or a typo, the likeliest first."""
+    typed = _letters(name)
+    known = {field: field.rsplit(".", 1)[-1] for field in fields}
+    yield from (field for field, last in known.items() if _letters(last) == typed)
+    yield from (field for field, last in known.items() if "".join(word[0] for word in last.split("_")) == typed)
+    yield from (field for field, last in known.items() if len(typed) > 2 and _letters(last).startswith(typed))
+    likeness = {field: difflib.SequenceMatcher(None, typed, _letters(last)).ratio() for field, last in known.items()}
+    yield from (field for field in sorted(known, key=lambda field: -likeness[field]) if likeness[field] >= ALIKE)
+
+
+def _letters(name: str) -> str:
+    return re.sub(r"[\W_]", "", name.casefold())

@@ -1,0 +1,1 @@
+"""Read labelled sounds as clients' data, and generate a task for them."""

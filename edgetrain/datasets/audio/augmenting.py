@@ -1,0 +1,31 @@
+"""Make copies of clips as a microphone would hear them: not in the middle of the window, and with noise."""
+
+import zlib
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Float32
+from edgetrain.inputs.audio.spec import RATE
+
+#: As a share of the window. If windows overlap by half, a word is at most so far from the middle of one.
+MAX_SHIFT: Final = 0.25
+#: The noise's level, relative to the example's largest sample.
+NOISE_DB: Final = (-45, -25)
+#: The noise is between white and pink above this frequency, and white below it.
+CORNER_HZ: Final = 100
+
+
+def add_copies(x: Float32, copies: int) -> Float32:
+    """Return examples [n, samples], each followed by so many shifted, noisy copies. These depend only on their example."""
+    examples, length = np.repeat(x[:, None], 1 + copies, 1), x.shape[1]
+    frequencies = np.maximum(np.fft.rfftfreq(length, 1 / RATE), CORNER_HZ)
+    for original, *others in examples:
+        rng = np.random.default_rng(zlib.crc32(original.tobytes()))
+        for copy in others:
+            noise = np.fft.irfft(np.fft.rfft(rng.normal(size=length)) / frequencies ** rng.uniform(0, 0.5), length)
+            level = np.abs(original - original.mean()).max() * 10 ** (rng.uniform(*NOISE_DB) / 20)
+            copy[:] = (
+                np.roll(original, round(length * rng.uniform(-MAX_SHIFT, MAX_SHIFT))) + noise * level / noise.std()
+            )
+    return examples.reshape(-1, length)

@@ -1,0 +1,146 @@
+"""Generate a task that classifies sound."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.text.names import listed, merge_spellings, plain
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.audio import survey
+from edgetrain.datasets.audio.source import FILES, count_samples
+from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.proposals import (
+    OF_CLIENTS,
+    ONE_STEP_RATE,
+    ONE_STEP_ROUNDS,
+    format_assignment,
+    format_origin,
+    quote_text,
+)
+from edgetrain.datasets.splits import Split
+from edgetrain.errors import HubUnavailable, UsageError
+from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, find_background
+from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound, explain_lengths
+from edgetrain.tasks.pretrained.table import BACKBONES, SMALL, WHISPER, describe_network, list_networks
+
+SOLVED: Final = """program_batch = 4  # the backbone is fastest on few examples at once
+learner = edgetrain.Linear()  # solves the last layer in one round"""
+
+
+def propose_task(request: TaskRequest) -> Proposal:
+    """Return a task for sound in folders of classes. With `--classes`, nothing in it comes from the recordings.
+
+    Raises:
+        UsageError: an option is invalid, there are fewer than two classes, or the pretrained weights are not available.
+    """
+    network, networks = request.model or WHISPER.name, list_networks(Sound.kind)
+    if network not in networks:
+        raise UsageError(f"--model is {network!r}: expected {' or '.join(networks)} for a new task from sound")
+    labels, files, reasons = _find_classes(request)
+    background = find_background(labels)
+    events = {name: paths for name, paths in files.items() if name != plain(background or "")}
+    seconds, highest_hz = float(survey.SHORTEST), survey.compute_highest_frequency(RATE)
+    if sample := [path for paths in events.values() for path in paths]:
+        seconds, highest_hz = survey.choose_window_and_band(sample)
+    settings = _make_settings(request, seconds, may_be_private=network == SMALL and bool(request.classes))
+    below_db, steady = survey.choose_silence_level(settings, events) if events else (DEFAULT_SILENCE_DB, [])
+    edge = survey.choose_edge(settings, sample, below_db) if sample else 0
+    if network != SMALL:
+        try:
+            BACKBONES[network].read_files(request.say)
+        except HubUnavailable as error:
+            raise HubUnavailable(f"{error}. --model {SMALL} needs no download, but is less accurate") from error
+    reasons += [
+        f"A clip of up to {CLIP_WINDOWS * settings.window / RATE:g} s is one example of {settings.window / RATE:g} s. A longer "
+        f"recording gives one every {settings.hop / RATE:g} s (use --window and --hop to change that).",
+        f"The model is {network}, {describe_network(network)} (use --model {' or '.join(sorted({*networks} - {network}))} to change it).",
+        *_explain_silence(below_db, steady, background),
+    ]
+    origin = TaskOrigin(kind="public") if request.classes else OF_CLIENTS
+    return Proposal(_write_source(labels, origin, settings, network, highest_hz, below_db, edge), reasons)
+
+
+def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[Path]], list[str]]:
+    """Return the classes, a sample of the training files by their class's plain name, and a sentence on where the classes come from."""
+    if request.classes or request.folder is None:
+        if len(request.classes) <= 1:
+            raise UsageError("a task for sound needs at least two classes, as in --classes yes,no,background")
+        return request.classes, {}, [f"The classes are those of --classes ({listed(request.classes)})."]
+    layout = find_layout(request.folder.path, FILES, request.options.clients)
+    labels, files = merge_spellings(one.label for one in layout.files), defaultdict[str, list[Path]](list)
+    if len(labels) == 1:
+        lack = f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background"
+        raise UsageError(". ".join([lack, *layout.remarks.sentences()]))
+    for one in layout.files:
+        if one.split is not Split.TEST:
+            files[plain(one.label)].append(one.path)
+    folders = "clients, and their subfolders are classes" if layout.has_owners else "classes"
+    sample = {name: survey.sample_files(paths) for name, paths in files.items()}
+    return labels, sample, [f"The folders are {folders} ({listed(labels)})."]
+
+
+def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool) -> Sound:
+    """Return the options' settings. A task for private runs has no copies and no overlap, because noise hides only one example."""
+    window = count_samples("window", request.options.window or f"{seconds}s")
+    hop = window if may_be_private else window // 2
+    if request.options.hop is not None:
+        hop = count_samples("hop", request.options.hop)
+    if fault := explain_lengths(window, hop):
+        raise UsageError(f"--{fault}")
+    return Sound(window=window, hop=hop, copies=0 if may_be_private else 1)
+
+
+def _explain_silence(below_db: int, steady: Sequence[str], background: str | None) -> list[str]:
+    silence = f"Steady noise below {below_db} dB counts as silence" if below_db else "Steady noise counts as silence"
+    if steady:
+        silence += f" (louder steady sound may be {listed(steady)})"
+    if background is not None:
+        return [f"{silence}, and gets the class {background}."]
+    return [
+        f"{silence}, and gets no class.",
+        "Any other sound gets one of the classes. For a microphone, add a class named background, with everything else that it hears.",
+    ]
+
+
+def _write_source(
+    labels: Sequence[str], origin: TaskOrigin, settings: Sound, network: str, highest_hz: int, below_db: int, edge: int
+) -> str:
+    imports, training, backbone = "TaskOrigin", SOLVED, network
+    if network == SMALL:
+        imports, backbone = "ClientSettings, RunDefaults, Schedule, TaskOrigin", "cepstra"
+        training = ONE_STEP_ROUNDS.format(examples="examples", rate=ONE_STEP_RATE)
+    return f'''"""Classifies sound. Generated by Edgetrain; edit it as you like."""
+
+import edgetrain
+from edgetrain.contracts import {imports}
+from edgetrain.inputs import Sound
+
+{format_origin(origin)}
+{format_assignment("labels", [*map(quote_text, labels)], "()")}
+input_kind = Sound(
+    window={settings.window:_},  # samples at 16 kHz, which is {settings.window / RATE:g} s
+    hop={settings.hop:_},  # samples from one window of a long recording to the next
+    copies={settings.copies},  # of each training example, shifted and with noise
+)
+highest_hz = {highest_hz:_}  # the model ignores higher frequencies, which not every recording has
+silence_db = {below_db}  # steady noise below this level is silence; 0 is full scale
+edge = {edge:_}  # so is a window whose only sound is within this many samples of its ends
+
+model_name = "{network}"
+{training}
+
+
+def model():
+    from keras import Input, Model, layers
+
+    from edgetrain.tasks.sound import AnswerSilence, MuteSilence
+
+    sound = Input(input_kind.shape)
+    features = edgetrain.backbones.{backbone}(input_kind.window, highest_hz=highest_hz)(sound)
+    features = MuteSilence(silence_db, edge)(features, sound)
+    logits = layers.Dense(len(labels), kernel_initializer="zeros")(features)
+    # Silence gets the class named background or silence. Without one, all classes are equally likely.
+    return Model(sound, AnswerSilence(labels)(logits, features))
+'''

@@ -1,0 +1,114 @@
+"""Read sound in folders of classes as clients' data."""
+
+import hashlib
+from collections import deque
+from pathlib import Path
+from typing import ClassVar, Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.audio.augmenting import add_copies
+from edgetrain.datasets.class_folders import ClassFolders
+from edgetrain.datasets.class_layout import ClassFiles
+from edgetrain.datasets.growth import Growth, find_class_growth
+from edgetrain.datasets.opening import Folder, FolderOptions
+from edgetrain.errors import DataFileInvalid, InputInvalid, UsageError
+from edgetrain.inputs.audio.decoding import decode_file
+from edgetrain.inputs.audio.encode import encode_file
+from edgetrain.inputs.audio.spec import AUDIO, FORMATS, OTHER_ENDINGS, RATE, Sound
+from edgetrain.inputs.declarations import require_settings
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.logs.units import parse_duration
+from edgetrain.tasks.base import Task
+
+
+def find_damage(path: Path) -> str | None:
+    """Return why a sound file cannot be decoded to its end, or None."""
+    try:
+        with path.open("rb") as file:
+            deque(decode_file(file, "it"), maxlen=0)
+    except InputInvalid as error:
+        return str(error)
+    except OSError as error:
+        return error.strerror or str(error)
+    return None
+
+
+FILES: Final = ClassFiles(
+    noun="recordings",
+    example="clip.wav",
+    endings=AUDIO.endings,
+    find_damage=find_damage,
+    unsupported={
+        ending: f"Skipped {ending} files, which cannot be read; convert them to {FORMATS}, as with ffmpeg"
+        for ending in OTHER_ENDINGS
+    },
+)
+
+
+def count_samples(name: str, duration: object) -> int:
+    """Return the samples in an option's duration, such as `1.5s`, or raise `UsageError`."""
+    return round(parse_duration(name, duration) * RATE)
+
+
+class SoundFolders(ClassFolders):
+    """Clips and longer recordings, whose folder's name is their class."""
+
+    kind: ClassVar[str] = "audio"
+    files: ClassVar[ClassFiles] = FILES
+
+    def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
+        """Sort the files, after refusing a window or a hop that is not the task's."""
+        self._settings = require_settings(task, Sound)
+        for name, own in (("window", self._settings.window), ("hop", self._settings.hop)):
+            if (given := options.input_options.get(name)) is not None and count_samples(name, given) != own:
+                raise UsageError(
+                    f"{option(name)} is {given}, but task {task.name} has {own / RATE:g}s: leave it out, or change `input_kind` in "
+                    "the task's file"
+                )
+        super().__init__(task, folder, options)
+
+    def hash_file(self, path: Path) -> bytes:
+        """Return the digest of a file's samples, so that no setting changes its side, also at a site or on a device."""
+        digest = hashlib.sha256()
+        with path.open("rb") as file:
+            for block in decode_file(file, str(path)):
+                digest.update(block.samples.tobytes())
+        return digest.digest()
+
+    def encode_file(self, path: Path, remarks: Remarks, *, is_training: bool) -> Array:
+        """Return a file's examples, with their copies if it `is_training`. Raises `DataFileInvalid` if they are too many."""
+        settings, examples = self._settings, list[Array]()
+        most = limits.RECORDING_EXAMPLES_BYTES // (4 * settings.window * (1 + settings.copies))
+        with path.open("rb") as file:
+            for batch in encode_file(settings, file, InputOrigin(str(path))):
+                examples.extend(batch.x)
+                if len(examples) > most:
+                    raise DataFileInvalid(
+                        f"{path} is too long for a labelled recording: expected at most {most * settings.hop // RATE:,} s; split it, "
+                        "or give the task a longer hop"
+                    )
+        if len(examples) > 1:
+            remarks.add(
+                "Long recordings, in which every window gets the folder's class", f"{path.parent.name}/{path.name}"
+            )
+        if not is_training or not settings.copies:
+            return np.stack(examples)
+        remarks.state(
+            f"The numbers of training examples include shifted, noisy copies, {settings.copies} for each original. Test sets have none"
+        )
+        return add_copies(np.stack(examples), settings.copies)
+
+
+def open_source(task: Task, folder: Folder) -> SoundFolders:
+    """Return the recordings in folders of classes."""
+    return SoundFolders(task, folder.path, folder.options)
+
+
+def find_growth(task: Task, folder: Folder) -> Growth:
+    """Return the classes of recordings that the task lacks."""
+    return find_class_growth(task, folder, FILES)

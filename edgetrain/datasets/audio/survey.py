@@ -1,0 +1,93 @@
+"""Choose a task's settings from a sample of its recordings."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
+from math import ceil, floor
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.audio.decoding import decode_file
+from edgetrain.inputs.audio.encode import encode_file
+from edgetrain.inputs.audio.resampling import CUTOFF
+from edgetrain.inputs.audio.silence import INAUDIBLE_DB, detect_silence, measure_level
+from edgetrain.inputs.audio.spec import CLIP_WINDOWS, RATE, Sound
+from edgetrain.inputs.examples import InputOrigin
+
+FILES_PER_CLASS, WINDOWS_PER_FILE = 30, 16
+#: The range of a chosen window, in seconds.
+SHORTEST, LONGEST = 1, 5
+#: Recorders and encoders add up to so many seconds to a round length.
+EXCESS: Final = 0.1
+#: So large a share of the files may be longer than the window, have a lower rate, or be silent by mistake.
+OUTLIERS: Final = 0.1
+#: How much quieter than any steady class silence is.
+MARGIN_DB: Final = 15
+PAUSE_DB: Final = 10
+#: The samples at both ends of a window in which a sound is only a fragment.
+EDGE: Final = RATE // 5
+
+
+def sample_files(paths: Sequence[Path]) -> list[Path]:
+    """Return at most `FILES_PER_CLASS` of the files, evenly spread."""
+    return sorted(paths)[:: max(1, ceil(len(paths) / FILES_PER_CLASS))]
+
+
+def choose_window_and_band(paths: Iterable[Path]) -> tuple[float, int]:
+    """Return the seconds into which nearly all clips fit, and the highest frequency that nearly all recordings have."""
+    lengths, rates = zip(*map(_measure_start, paths), strict=True)
+    clips = [seconds for seconds in lengths if seconds <= CLIP_WINDOWS * LONGEST]
+    usual = np.quantile(clips or [SHORTEST], 1 - OUTLIERS, method="lower")
+    rate = int(np.quantile(rates, OUTLIERS, method="higher"))
+    return min(max(ceil(2 * (usual - EXCESS)) / 2, SHORTEST), LONGEST), compute_highest_frequency(rate)
+
+
+def compute_highest_frequency(rate: int) -> int:
+    """Return the frequency up to which a recording at this rate is like one that was resampled from any higher rate."""
+    return round(CUTOFF * min(rate, RATE) / 2)
+
+
+def _measure_start(path: Path) -> tuple[float, int]:
+    """Return a file's seconds, counted until it is too long for any clip, and its rate."""
+    seconds = 0.0
+    with path.open("rb") as file:
+        for rate, samples in decode_file(file, str(path)):
+            seconds += len(samples) / rate
+            if seconds > CLIP_WINDOWS * LONGEST:
+                break
+    return seconds, rate
+
+
+def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]]) -> tuple[int, list[str]]:
+    """Return the level in dB below which steady sound is silence, and the classes that are steady themselves."""
+    level, steady = 0, []
+    for name, paths in classes.items():
+        starts = [_read_start(path, settings) for path in paths]
+        x = np.concatenate(starts)
+        levels = measure_level(x, np)
+        # A steady window that is much quieter than another one of its recording is a pause.
+        loudest = np.concatenate([np.full(len(one), measure_level(one, np).max()) for one in starts])
+        is_steady = detect_silence(x, np.inf, np) & (levels > np.maximum(loudest - PAUSE_DB, INAUDIBLE_DB))
+        if is_steady.mean() > OUTLIERS:
+            steady.append(name)
+            level = min(level, floor(levels[is_steady].min()) - MARGIN_DB)
+    return level, steady
+
+
+def choose_edge(settings: Sound, paths: Iterable[Path], below_db: int) -> int:
+    """Return `EDGE`, or 0 if windows overlap too little for it, or if it would turn one of these recordings into silence."""
+    if settings.window < SHORTEST * RATE or settings.window - settings.hop < 2 * EDGE:
+        return 0
+    for x in (_read_start(path, settings) for path in paths):
+        if detect_silence(x[:, EDGE:-EDGE], below_db, np).all() and not detect_silence(x, below_db, np).all():
+            return 0
+    return EDGE
+
+
+def _read_start(path: Path, settings: Sound) -> Array:
+    """Return a file's first examples."""
+    with path.open("rb") as file:
+        batches = encode_file(settings, file, InputOrigin(str(path)))
+        return np.stack([*islice((one for batch in batches for one in batch.x), WINDOWS_PER_FILE)])

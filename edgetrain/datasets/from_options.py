@@ -1,0 +1,296 @@
+"""Returns the source of data that the data options name: generated, public, or in files, which `open_folder` opens."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from edgetrain.common.options import flag, list_texts
+from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_groups import INPUT_OPTIONS
+from edgetrain.common.text.paths import from_home
+from edgetrain.datasets.formats import check_kind_options, find_format
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
+from edgetrain.datasets.holdout.whole_clients import ClientChoice
+from edgetrain.datasets.public_values import parse_classes
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.registry import list_formats
+from edgetrain.tasks.base import Task, advise_generating
+
+if TYPE_CHECKING:
+    from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
+    from edgetrain.datasets.opening import Folder
+    from edgetrain.datasets.options import DataOptions
+    from edgetrain.datasets.public.catalogue import PublicDataset
+    from edgetrain.datasets.public.files import PublicFiles
+    from edgetrain.datasets.tables.files import TableOptions, Tables
+    from edgetrain.inputs.tables.reading import Reading
+
+TEST_SHARE: Final = 0.1
+#: If `TEST_SHARE` would give fewer test examples, a fifth is held out.
+TESTED: Final = 100
+
+
+def choose_source(options: "DataOptions", task: Task, seed: int, reporter: Reporter) -> ClientSource:
+    """Return the source that the options name. See `DataOptions.data` for the errors."""
+    hold_out, classes = choose_hold_out(options, seed), parse_classes(options)
+    if classes and not task.takes_labels() and {*classes} != {*task.labels}:
+        raise UsageError(
+            f"--classes is {listed(classes)}, but task {task.name} has {listed(task.labels)}: expected the same, or none. "
+            f"{advise_generating(task)}"
+        )
+    if classes and not task.takes_labels():  # an update appends classes, wherever the user lists them
+        options = replace(options, classes=task.labels)
+    if (files := find_public_files(options)) is not None:
+        return _public_arrays(files, options, task, seed, reporter)
+    if options.generate_writers is not None:
+        return _writers(task, options.generate_writers, seed, _by_position(hold_out))
+    if options.generate is not None or options.dataset is not None:
+        return _images(options, task, seed, hold_out, reporter)
+    return _with_public_test(task, open_source(open_named_data(options, seed, task=task), options, task), options)
+
+
+def open_source(folder: "Folder", options: "DataOptions", task: Task) -> ClientSource:
+    """Return the examples of a folder that was opened with these options. Raises `UsageError` if they do not fit the task."""
+    check_kind_options(options, folder.choose_kind(task), folder.format(task), task)
+    return folder.source(task)
+
+
+def open_named_data(
+    options: "DataOptions",
+    seed: int = 0,
+    owner: str | None = None,
+    task: Task | None = None,
+    frames: Mapping[str, Any] | None = None,
+) -> "Folder":
+    """Open the folder or file that the options name, or these DataFrames. With an `owner`, all examples are this client's.
+
+    Raises:
+        UsageError: it does not exist, or needs a further option.
+    """
+    from edgetrain.datasets.opening import Folder, FolderOptions
+
+    name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
+    if name == "csv" and path.is_file() and (options.clients, options.client_column, owner) == (None, None, None):
+        raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
+    chosen = FolderOptions(
+        format=name,
+        owner=owner,
+        clients=options.clients,
+        hold_out=choose_hold_out(options, seed, task),
+        has_share=options.test_share is not None,
+        tables=_table_options(options),
+        classes=parse_classes(options),
+        images=_images_of_coco(path, options) if name == "coco" else None,
+        input_options={one: str(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
+    )
+    return Folder(path, chosen, frames)
+
+
+def _find_path(options: "DataOptions") -> tuple[str, Path]:
+    """Return the format and the existing path that the options name."""
+    if (found := find_format(options)) is None:
+        raise UsageError(f"the options name no files: expected one of {', '.join(map(flag, list_formats()))}")
+    name = found.name if options.files is None else "files"
+    if found.expected is None:
+        return found.name, require_folder(flag(name), getattr(options, name))
+    return found.name, _require_path(flag(name), getattr(options, name), found.expected)
+
+
+def find_public_files(options: "DataOptions") -> "PublicFiles | None":
+    """Return the data set of `--dataset`, unless there is none or it is one for detectors.
+
+    Raises:
+        UsageError: there is no such data set.
+    """
+    from edgetrain.datasets.public.catalogue import public_dataset
+    from edgetrain.datasets.public.files import PublicFiles
+
+    dataset = None if options.dataset is None else public_dataset(options.dataset)
+    return dataset if isinstance(dataset, PublicFiles) else None
+
+
+def _public_arrays(
+    dataset: "PublicFiles", options: "DataOptions", task: Task, seed: int, reporter: Reporter
+) -> ClientSource:
+    from edgetrain.datasets.public.loading import Division, fetch_and_read
+    from edgetrain.datasets.public.source import DividedSource, PublicSource, check_task
+
+    if options.test_share is not None:
+        raise own_test_set()
+    check_task(task, dataset)
+    division = Division(options.clients, options.alpha, seed)
+    data = fetch_and_read(dataset, division, reporter.note, reporter.counting)
+    return PublicSource(task, data) if dataset.owners else DividedSource(task, data, division)
+
+
+def _with_public_test(task: Task, source: ClientSource, options: "DataOptions") -> ClientSource:
+    from edgetrain.datasets.arrays.in_memory import WithTestSet
+    from edgetrain.datasets.tables.rows import TableSource
+    from edgetrain.inputs.arrays.examples import read_arrays
+
+    if options.public_test is None:
+        return source
+    file, clients = from_home(options.public_test), from_home(options.csv or options.npz or "").resolve()
+    if not file.is_file():
+        raise UsageError(f"--public-test {file}: expected a file")
+    if file.resolve().is_relative_to(clients):
+        raise UsageError(
+            f"--public-test {file} is among the clients' data: expected a file elsewhere, which belongs to no client"
+        )
+    if isinstance(source, TableSource):
+        return WithTestSet(task, source, source.encode_table(source.read(file)))
+    arrays = read_arrays(file, ("x", "y"))
+    return WithTestSet(task, source, (arrays["x"], arrays["y"]))
+
+
+def with_test_clients(source: ClientSource, test_clients: object, seed: int) -> ClientSource:
+    """Return the source, which holds out the clients of `--test-clients` if that is given."""
+    if test_clients is not None:
+        source.hold_out_clients(ClientChoice.parse(test_clients, seed))
+    return source
+
+
+def choose_hold_out(options: "DataOptions", seed: int, task: Task | None = None) -> HoldOut:
+    """Return the choice of test examples."""
+    has_other_test = options.public_test is not None or options.test_clients is not None
+    share = 0 if options.test_share is None and has_other_test else options.test_share
+    chosen = ImportHoldOut(TEST_SHARE, seed, TESTED) if share is None else ImportHoldOut(share, seed)
+    is_apart = has_public_values(task) or not {"classes", "bounds", "categories"}.isdisjoint(options.given())
+    return replace(chosen, last=bool(options.test_last), is_apart=is_apart)
+
+
+def has_public_values(task: Task | None) -> bool:
+    """Return whether a task declares that it is fit for private runs."""
+    return task is not None and task.task_origin is not None and task.task_origin.kind != "clients"
+
+
+def _by_position(hold_out: HoldOut) -> HoldOut:
+    """Return the choice for generated data, which have no copies and a fixed order."""
+    return HoldOut(hold_out.share, hold_out.seed, last=hold_out.last)
+
+
+def open_named_tables(options: "DataOptions", frames: Mapping[str, Any] | None = None) -> "Tables":
+    """Return the tables of `--csv`, or these DataFrames.
+
+    Raises:
+        UsageError: they do not exist, or a single file has no clients.
+        DataFileInvalid: a folder does not have the expected layout.
+    """
+    return open_named_data(options, frames=frames).tables
+
+
+def _table_options(options: "DataOptions") -> "TableOptions":
+    from edgetrain.datasets.tables.files import TableOptions
+
+    columns = options.label_column, options.client_column, options.clients, options.alpha
+    return TableOptions(
+        parse_table_options(options),
+        *columns,
+        list_texts(options.ignore_column),
+        list_texts(options.keep_column),
+        texts=list_texts(options.text_column),
+    )
+
+
+def parse_table_options(options: "DataOptions") -> "Reading":
+    """Return what the options say about the files of tables."""
+    from edgetrain.inputs.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
+
+    header = False if options.no_header else options.header or None
+    totals = None if options.totals is None else _check_choice("totals", options.totals, ("skip", "keep"))
+    order = options.date_order and _check_choice("date_order", options.date_order, ("day-first", "month-first"))
+    mark = options.decimal_mark and _check_choice("decimal_mark", options.decimal_mark, ("point", "comma"))
+    return Reading(
+        encoding=options.encoding,
+        header=header,
+        totals=totals,
+        missing=list_texts(options.missing),
+        day_first=DATE_ORDERS.get(order),
+        decimal=DECIMAL_MARKS.get(mark),
+    )
+
+
+def _check_choice(name: str, value: str, choices: Sequence[str]) -> Any:
+    if value not in choices:
+        raise UsageError(f"{name} is {value!r}: expected {' or '.join(choices)}")
+    return str(value)
+
+
+def require_folder(option: str, given: Path | str) -> Path:
+    """Return the value of an option.
+
+    Raises:
+        UsageError: it is not a folder.
+    """
+    folder = from_home(given)
+    if not folder.is_dir():
+        raise UsageError(f"{option} {folder}: expected a folder")
+    return folder
+
+
+def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSource:
+    if task.characters:
+        from edgetrain.datasets.synthetic.roles import GeneratedRoles
+
+        return GeneratedRoles(task, count, seed, hold_out)
+    from edgetrain.datasets.synthetic.writers import GeneratedWriters
+
+    return GeneratedWriters(task, count, seed, hold_out)
+
+
+def _images(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
+    """Return generated scenes, or a public data set with boxes."""
+    from edgetrain.datasets.boxes.images import ImageSource, open_box_source
+    from edgetrain.datasets.synthetic.scenes import GeneratedScenes
+
+    if options.generate is not None:
+        return ImageSource(task, GeneratedScenes(options.generate, seed), _by_position(hold_out))
+    return open_box_source(
+        task, partial(_public, options, reporter), hold_out, (), has_share=options.test_share is not None
+    )
+
+
+def _images_of_coco(path: Path, options: "DataOptions") -> Path | None:
+    from edgetrain.datasets.boxes.formats import COCO, other_format
+
+    if (
+        path.is_file()
+        and (options.images is None or path.suffix.lower() != ".json")
+        and (other := other_format(path, COCO))
+    ):
+        raise DataFileInvalid(other)
+    if path.is_file() and options.images is None:
+        raise UsageError("--coco FILE also requires --images with the folder of the images; --coco DIR finds both")
+    return None if options.images is None else require_folder("--images", options.images)
+
+
+def _public(options: "DataOptions", reporter: Reporter, classes: tuple[str, ...]) -> "AnnotatedFolder":
+    """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
+    from edgetrain.datasets.opening import BOXES, FolderOptions, open_folder
+    from edgetrain.datasets.public.catalogue import format_credit, public_dataset, users_copy
+    from edgetrain.datasets.public.download import fetch_folder
+
+    dataset = cast("PublicDataset", public_dataset(options.dataset or ""))
+    if options.alpha is not None:
+        raise UsageError(f"--alpha cannot be combined with --dataset {dataset.name}, whose images are divided evenly")
+    reporter.note(format_credit(dataset))
+    copy = users_copy(dataset)
+    folder = open_folder(copy or fetch_folder(dataset, reporter.counting), FolderOptions(clients=options.clients))
+    if copy is None or dataset.is_in(copy):
+        collection = folder.open_annotated("voc", classes)
+        collection.dataset = dataset.name
+        return collection
+    reporter.note(f"Using your own copy in {copy}, which differs from the pinned files of commit {dataset.commit[:7]}.")
+    found = [name for name in folder.formats() if name in BOXES]
+    return folder.open_annotated("voc" if "voc" in found or not found else found[0], classes)
+
+
+def _require_path(option: str, given: Path | str, expected: str) -> Path:
+    path = from_home(given)
+    if not path.exists():
+        raise UsageError(f"{option} {path} does not exist: expected {expected}")
+    return path

@@ -1,0 +1,116 @@
+"""The sides that examples had in a task's earlier data sets."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, Self
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.tasks.example_identity import Keys, draw_by_content, hash_contents
+
+if TYPE_CHECKING:
+    from edgetrain.datasets.images.copies import CopyIndex
+
+#: Of copies with different sides, the lowest counts.
+TRAINING, VALIDATION, TEST, UNKNOWN = range(4)
+#: An example's latest side, and whether a model has ever trained on it.
+ENTRY: Final = np.dtype([("key", "<u8"), ("side", "u1"), ("trained", "?")])
+#: A test set that has this much of the wanted share takes no training examples.
+ENOUGH: Final = 0.8
+
+
+def make_entries(keys: Keys, sides: Array | int, trained: Array | bool) -> Array:
+    """Return an `ENTRY` for each key."""
+    entries = np.empty(len(keys), ENTRY)
+    entries["key"], entries["side"], entries["trained"] = keys, sides, trained
+    return entries
+
+
+def bind_keys(keys: Keys, owners: Sequence[str]) -> Keys:
+    """Return keys that only copies at the same client share. `owners` has a name for each key, or one for all."""
+    return keys ^ hash_contents(owner.encode() for owner in owners)
+
+
+@dataclass(frozen=True)
+class KnownSides:
+    """`entries` sorted by key, the `fingerprints` of those that are images, and the encodings of `columns` that tables had.
+
+    `owned` has the same examples under their `bind_keys`, for imports in which no client may affect another.
+    """
+
+    entries: Array = field(default_factory=lambda: np.empty(0, ENTRY))
+    fingerprints: Mapping[int, bytes] = field(default_factory=dict)
+    columns: tuple[dict[str, Any], ...] = ()
+    owned: Array = field(default_factory=lambda: np.empty(0, ENTRY))
+
+    def __len__(self) -> int:
+        return len(self.entries)
+
+    def find(self, keys: Keys, fingerprints: Sequence[bytes] = (), owner: str | None = None) -> Array:
+        """Return the entry of each example, whose side may be `UNKNOWN`. With `fingerprints`, an image's copies count, too.
+
+        With an `owner`, only that client's own earlier examples count, and only by their keys.
+        """
+        if owner is not None:
+            return self._by_owner.find(bind_keys(keys, [owner]))
+        found = make_entries(keys, UNKNOWN, False)
+        if len(self):
+            nearest = self.entries[np.minimum(np.searchsorted(self._keys, keys), len(self) - 1)]
+            found = np.where(nearest["key"] == keys, nearest, found)
+        for row, fingerprint in enumerate(fingerprints if self.fingerprints else ()):
+            index, images = self._images
+            if len(copies := images[index.find(fingerprint)]):
+                found[row] = keys[row], copies["side"].min(), copies["trained"].any()
+        return found
+
+    def merge(self, later: Self) -> Self:
+        """Return these sides with those of a later data set, whose entries may be unsorted and repeat keys."""
+        entries, owned = _merge_entries(self.entries, later.entries), _merge_entries(self.owned, later.owned)
+        columns = (*later.columns, *(one for one in self.columns if one not in later.columns))
+        return type(self)(entries, {**self.fingerprints, **later.fingerprints}, columns, owned)
+
+    def with_share(self, had: float, wanted: float) -> Self:
+        """Return the sides after moving as few examples as give a test set of the `wanted` share, where it `had` another.
+
+        A smaller test set loses its trained examples first. `owned` is forgotten, because `had` depends on all clients.
+        """
+        entries, draws = self.entries.copy(), draw_by_content((key.tobytes() for key in self._keys), round(had * 1e9))
+        if wanted < had:
+            tested = np.flatnonzero(entries["side"] == TEST)
+            ranked = tested[np.argsort((draws + entries["trained"])[tested])]
+            entries["side"][ranked[round(len(tested) * wanted / had) :]] = TRAINING
+        elif had < ENOUGH * wanted:
+            entries["side"][draws < (wanted - had) / (1 - had)] = TEST
+        return replace(self, entries=entries, owned=self.owned[:0])
+
+    def excludes_overlap(self, *, by_owner: bool) -> bool:
+        """Return whether an import that keeps these sides tests on no trained example."""
+        entries = self.owned if by_owner else self.entries
+        return len(entries) > 0 and not entries["trained"][entries["side"] == TEST].any()
+
+    @cached_property
+    def _by_owner(self) -> "KnownSides":
+        return KnownSides(self.owned)
+
+    @cached_property
+    def _keys(self) -> Keys:
+        return np.ascontiguousarray(self.entries["key"])
+
+    @cached_property
+    def _images(self) -> tuple["CopyIndex", Array]:
+        from edgetrain.datasets.images.copies import CopyIndex
+
+        return CopyIndex(self.fingerprints.values()), self.find(np.fromiter(self.fingerprints, np.uint64))
+
+
+def _merge_entries(earlier: Array, later: Array) -> Array:
+    entries = np.concatenate([later[np.argsort(later["side"], kind="stable")], earlier])
+    _, firsts, groups = np.unique(entries["key"], return_index=True, return_inverse=True)
+    merged: Array = entries[firsts]
+    merged["trained"][groups[entries["trained"]]] = True
+    return merged
+
+
+NOTHING_KNOWN: Final = KnownSides()

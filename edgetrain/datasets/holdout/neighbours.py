@@ -1,0 +1,113 @@
+"""Notice that consecutive examples resemble each other, as in a log, so that a random test set flatters a model (ADR 62)."""
+
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.holdout.train_test_split import HoldOut
+
+#: The most clients, pairs of rows and columns that are compared, and the fewest pairs that show anything.
+MAX_CLIENTS: Final = 100
+MAX_PAIRS: Final = 500
+MAX_COLUMNS: Final = 64
+MIN_PAIRS: Final = 40
+#: A distant row is up to this share of its class's rows away, or up to this many. Sorting alone makes it nearly as close as a neighbour.
+DISTANT_SHARE: Final = 0.1
+MIN_DISTANCE: Final = 5
+#: Neighbours are alike if they differ by at most this fraction of what distant rows do, and by this many standard errors less.
+ALIKE: Final = 0.7
+MIN_ERRORS: Final = 3
+#: A column counts only if this share of its changes goes each way. Otherwise it follows that by which the rows are sorted.
+BOTH_WAYS: Final = 0.25
+#: The share of the columns, and of the examples, that makes data a log.
+ENOUGH: Final = 0.25
+#: Windows that are compared, and the fewest different numbers that two of them have to share.
+WINDOWS: Final = 8
+SHARED: Final = 4
+
+
+@dataclass
+class Neighbours:
+    """Looks at clients' examples in their original order, if `hold_out` draws the test set at random."""
+
+    hold_out: HoldOut
+    _clients: int = 0
+    _examples: int = 0
+    _logged: int = 0
+
+    def add_examples(self, x: Array, y: Array) -> None:
+        """Add the examples of one client, or of a table that is yet to be divided. Invalid ones are left to their reader."""
+        is_valid = x.dtype.kind in "fiub" and x.ndim > 0 and x.shape[:1] == y.shape[:1] and min(x.size, y.size) > 1
+        if is_valid and len(x) > 1 and self.hold_out.share and not self.hold_out.last and self._clients < MAX_CLIENTS:
+            rows, labels = x.reshape(len(x), -1), y.reshape(len(y), -1)
+            self._clients, self._examples = self._clients + 1, self._examples + len(x)
+            self._logged += len(x) * (_are_windows(rows) or is_log(rows, labels))
+
+    def list_caveats(self, *, is_divided: bool = False, is_one_owner: bool = False) -> list[str]:
+        """Return the caveat, if enough of the examples are those of logs. `is_divided`: Edgetrain has made up the clients."""
+        whole = ""
+        if self._clients > 1 and not (is_divided or is_one_owner):
+            whole = f"on whole clients ({option('test_clients', '0.2')}), or "
+        owned = ""
+        if is_divided:
+            owned = " If a column names people or machines, use --client-column and --test-clients."
+        if self._logged > ENOUGH * self._examples:
+            return [
+                "Neighbouring examples resemble each other, as in a log or a time series, so the random test set makes the model look "
+                f"better than it is: test {whole}on the last examples ({option('test_last')}).{owned}"
+            ]
+        return []
+
+
+def is_log(rows: Array, labels: Array) -> bool:
+    """Return whether neighbours have like labels, and inputs that are more alike than their class or a sorted column explains."""
+    if len(rows) <= MIN_PAIRS:
+        return False
+    classes = np.unique(labels[:, 0], return_inverse=True)[1]
+    if labels.dtype.kind == "f" and classes.max() * MIN_PAIRS > len(rows):  # numbers
+        changes, by_chance = np.abs(np.diff(classes)).mean(), np.abs(classes - classes.mean()).mean()
+        classes = np.zeros_like(classes)
+    else:
+        changes, by_chance = np.mean(np.diff(classes) != 0), 1 - np.sum((np.bincount(classes) / len(rows)) ** 2)
+    if changes > ALIKE * by_chance:
+        return False
+    order, sizes = np.argsort(classes, kind="stable"), np.bincount(classes)
+    own = classes[order]
+    draws, longest = np.random.default_rng(0), np.maximum(MIN_DISTANCE, DISTANT_SHARE * sizes[own]).astype(np.int64)
+    distant = np.arange(len(rows)) + draws.integers(longest // 2, longest) + 1  # a fixed distance may be a whole cycle
+    firsts = np.flatnonzero(distant < sizes.cumsum()[own])
+    if len(firsts) < MIN_PAIRS:
+        return False
+    firsts = draws.choice(firsts, min(len(firsts), MAX_PAIRS), replace=False)
+    columns = _spread(rows.shape[1], MAX_COLUMNS)
+    here, following, far = (
+        rows[np.ix_(order[places], columns)].astype(np.float64) for places in (firsts, firsts + 1, distant[firsts])
+    )
+    near, apart = np.abs(following - here), np.abs(far - here)
+    rises, falls = (far > here).sum(0), (far < here).sum(0)
+    is_unsorted = np.minimum(rises, falls) > BOTH_WAYS * (rises + falls)
+    gain = apart - near
+    is_alike = (near.mean(0) < ALIKE * apart.mean(0)) & (gain.mean(0) * len(firsts) ** 0.5 > MIN_ERRORS * gain.std(0))
+    return bool((is_alike & is_unsorted).sum() >= max(1, ENOUGH * is_unsorted.sum()))
+
+
+def _are_windows(rows: Array) -> bool:
+    """Return whether most examples end as the next one begins."""
+    firsts = _spread(len(rows) - 1, WINDOWS)
+    candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)]
+    return 2 * sum(_continues(rows[at], rows[at + 1]) for at in candidates) > len(firsts)
+
+
+def _continues(one: Array, other: Array) -> bool:
+    shifts = np.flatnonzero(one[1:] == other[0])[: WINDOWS**2] + 1
+    return any(
+        np.array_equal(one[shift:], other[:-shift]) and len(np.unique(one[shift:])) >= SHARED for shift in shifts
+    )
+
+
+def _spread(count: int, most: int) -> Array:
+    """Return at most this many evenly spaced numbers below `count`."""
+    return np.linspace(0, count - 1, min(count, most)).astype(np.int64)

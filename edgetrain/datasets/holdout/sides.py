@@ -1,0 +1,106 @@
+"""Choose the test examples of all clients, so that each example keeps its side and its copies share it (ADR 61)."""
+
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, UNKNOWN, KnownSides
+from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, HoldOut, ImportHoldOut
+from edgetrain.tasks.example_identity import Keys, Mask, RowIdentifier, hash_rows
+
+#: If fewer test examples are expected in all, each client gives at least one.
+MIN_EXPECTED: Final = 10
+
+
+class Sides:
+    """The choices during one reading of a source, client by client. Only an `ImportHoldOut` looks beyond one example."""
+
+    def __init__(self, known: KnownSides = NOTHING_KNOWN) -> None:
+        self.known = known
+        #: The number of all examples, if Edgetrain divides them among the clients. No side then depends on that division.
+        self.pooled: int | None = None
+        self._identifier, self._first_identifier, self._keys = RowIdentifier(), RowIdentifier(), list[Keys]()
+        #: Whether an example is tested, for those whose copy another client could decide differently.
+        self._decided: dict[int, bool] = {}
+        #: The hash that a row had with earlier columns, by its present one.
+        self._recoded: dict[int, int] = {}
+
+    def recognise(self, x: Array, earlier_x: Array) -> None:
+        """Give rows the sides that they had when their columns were encoded as in `earlier_x`. The first call for a row counts."""
+        earlier = hash_rows(earlier_x)
+        is_known = self.known.find(earlier)["side"] != UNKNOWN
+        for key, was in zip(hash_rows(x)[is_known].tolist(), earlier[is_known].tolist(), strict=True):
+            self._recoded.setdefault(key, was)
+
+    def choose_rows(
+        self,
+        hold_out: HoldOut,
+        client: str,
+        x: Array,
+        y: Array,
+        persons: npt.NDArray[np.int64] | None = None,
+        first_x: Array | None = None,
+    ) -> Mask:
+        """Return which of a client's examples are test examples. If the task has grown, they are drawn by `first_x`, their first inputs."""
+        if not isinstance(hold_out, ImportHoldOut) or persons is not None:
+            return hold_out.mark_tests(client, x if first_x is None else first_x, persons)
+        if hold_out.is_apart:
+            self._identifier, self._first_identifier = RowIdentifier(client), RowIdentifier(client)
+        total = self._estimate_total(hold_out, len(x))
+        rows = self._identifier.identify(x, y, total)
+        first = rows if first_x is None else self._first_identifier.identify(first_x, y, total)
+        owner = client if hold_out.is_apart and self.pooled is None else None
+        earlier = self.known.find(rows.keys, owner=owner)["side"]
+        if len(self.known):
+            missed = np.flatnonzero((earlier == UNKNOWN) & (rows.repeats == 0))
+            inputs = np.array([self._recoded.get(key, key) for key in rows.inputs[missed].tolist()], np.uint64)
+            if first_x is not None:  # rows that were equal then had a key each
+                inputs = np.where(inputs == first.inputs[missed], first.keys[missed], inputs)
+            earlier[missed] = self.known.find(inputs, owner=owner)["side"]
+        if first_x is None:
+            return self.choose(hold_out, client, rows.keys, rows.draw(x, hold_out.seed), earlier)
+        earlier = np.where(earlier == UNKNOWN, self.known.find(first.keys, owner=owner)["side"], earlier)
+        _, originals, copies = np.unique(rows.keys, return_index=True, return_inverse=True)
+        return self.choose(hold_out, client, rows.keys, first.draw(first_x, hold_out.seed)[originals[copies]], earlier)
+
+    def choose(self, hold_out: ImportHoldOut, client: str, keys: Keys, draws: Array, earlier: Array) -> Mask:
+        """Return which of a client's examples are test examples, given their `earlier` sides. Copies have the same key and draw."""
+        self._keys.append(keys)
+        if hold_out.last or not hold_out.share or not len(keys):
+            return hold_out.rows(client, len(keys))
+        total, is_free = self._estimate_total(hold_out, len(keys)), earlier == UNKNOWN
+        share = hold_out.choose_share(total)
+        tested = np.where(is_free, draws < share, earlier == TEST)
+        if tested.all():  # the whole client was a test client
+            tested = draws < share
+        if not is_free.all():
+            tested = np.isin(keys, keys[tested & ~is_free]) | tested
+            tested &= ~np.isin(keys, keys[earlier < TEST])
+        for row, key in enumerate(keys.tolist() if self._decided else ()):
+            if key in self._decided and earlier[row] >= TEST:
+                tested[row], is_free[row] = self._decided[key], False
+        different = len(np.unique(keys))
+        is_tiny = share * total * different / len(keys) < MIN_EXPECTED
+        if is_tiny and different == 1:  # nothing else can be tested on, and the import counts these copies
+            return hold_out.rows(client, len(keys))
+        if is_tiny and not tested.any() and is_free.any() and (earlier == UNKNOWN).all():
+            tested = draws == draws[is_free].min()
+        if tested.all():
+            tested = draws < draws.max()
+        if not hold_out.is_apart:
+            open_ = tested | (draws < max(share, MAX_OF_A_CLIENT)) | is_tiny
+            self._decided.update(zip(keys[open_].tolist(), tested[open_].tolist(), strict=True))
+        return tested
+
+    def describe_copies(self) -> list[str]:
+        """Return a note about the copies among all examples so far, if there are any."""
+        keys = np.sort(np.concatenate([np.empty(0, np.uint64), *self._keys]))
+        copies = np.count_nonzero(keys[1:] == keys[:-1])
+        if copies:
+            return [f"Copies of other examples, which a random test set keeps on one side: {copies:,}"]
+        return []
+
+    def _estimate_total(self, hold_out: ImportHoldOut, count: int) -> int:
+        return count * hold_out.clients if self.pooled is None else self.pooled

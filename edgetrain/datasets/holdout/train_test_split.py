@@ -1,0 +1,124 @@
+"""Choose the test examples of each client."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import UsageError
+from edgetrain.models.runtime.own_data import Inputs, OwnData
+from edgetrain.tasks.example_identity import draw_by_content
+
+#: Largest fraction of a client's examples that `HoldOut.together` may use.
+MAX_OF_A_CLIENT: Final = 0.2
+#: 2**64 divided by the golden ratio. Its multiples spread evenly, also those of every second or tenth number (Fibonacci hashing).
+GOLDEN: Final = np.uint64(0x9E3779B97F4A7C15)
+
+
+def own_test_set() -> UsageError:
+    """Return the error for a share that was chosen for data with their own test set."""
+    return UsageError(
+        f"{option('test_share')} cannot be used with data whose own splits define the test set: leave it out"
+    )
+
+
+@dataclass(frozen=True)
+class HoldOut:
+    """The settings of a test set, and its choice by position: a `share` of each client's examples, drawn with the seed and its name.
+
+    An added example changes that choice, so it is for generated data and for `test_by = "position"`. Subclasses choose by content.
+
+    If the share gives fewer than `together` examples for all `clients`, more are chosen, up to a fifth of each client's. With `last`, they
+    are the client's last ones.
+    """
+
+    share: float = 0.1
+    seed: int = 0
+    together: int = 0
+    clients: int = 1
+    last: bool = False
+
+    def __post_init__(self) -> None:
+        if not 0 <= self.share < 1:
+            raise UsageError(f"the share for the test set is {self.share}: expected 0 or more, and less than 1")
+
+    def rows(self, client: str, count: int) -> npt.NDArray[np.bool_]:
+        """Return which of `count` examples are test examples: at least one, but not all, if there are at least two."""
+        more = min(-(-self.together // self.clients), int(MAX_OF_A_CLIENT * count))
+        wanted = max(1, round(self.share * count), more)
+        wanted = min(wanted, count - 1) if self.share else 0
+        rng = np.random.default_rng([self.seed, int.from_bytes(client.encode())])
+        chosen = np.zeros(count, np.bool_)
+        chosen[(np.arange(count)[::-1] if self.last else rng.permutation(count))[:wanted]] = True
+        return chosen
+
+    def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:  # noqa: ARG002
+        """Return which of `count` examples with these `contents` are test examples. Here only their positions matter."""
+        return self.rows(client, count)
+
+    def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
+        """Return which of `count` examples are test examples, if nothing but their numbers is known."""
+        return self.rows(client, count)
+
+    def mark_tests(self, client: str, x: Inputs, persons: npt.NDArray[np.int64] | None = None) -> npt.NDArray[np.bool_]:
+        """Return which of these examples are test examples."""
+        if isinstance(x, OwnData):
+            return self.by_number(client, len(x))
+        return self.mark_by_content(client, len(x), identify_examples(x, persons))
+
+    def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
+        """Return the places of a `share` of the remaining examples, but not all. Earlier clients had `before` such examples."""
+        due = round(share * (before + count)) - round(share * before)
+        rng = np.random.default_rng([self.seed, 1, int.from_bytes(client.encode())])
+        return set(rng.permutation(count)[: min(due, count - 1)].tolist())
+
+
+class StableHoldOut(HoldOut):
+    """Chooses each example by its own content: other examples, names and labels do not change that. `last` keeps its meaning."""
+
+    def mark_by_content(self, client: str, count: int, contents: Iterable[bytes]) -> npt.NDArray[np.bool_]:
+        """Return which examples are test examples. Their number is only about the share, and may be none or all."""
+        if self.last or not self.share:
+            return self.rows(client, count)
+        return np.asarray(draw_by_content(contents, self.seed) < self.share)
+
+    def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
+        """Return which examples are test examples: the share to within a few, and the same ones if more are added at the end."""
+        if self.last:
+            return self.rows(client, count)
+        return (np.arange(1, count + 1, dtype=np.uint64) + np.uint64(self.seed)) * GOLDEN < self.share * 2.0**64
+
+    def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
+        """Return the places of about a `share` of the remaining examples."""
+        return set(
+            np.flatnonzero(StableHoldOut(share, self.seed + 1).mark_by_content(client, count, contents)).tolist()
+        )
+
+
+@dataclass(frozen=True)
+class ImportHoldOut(StableHoldOut):
+    """The same rule in imports and simulations, where `Sides` also sees all clients and the task's earlier data.
+
+    With `is_apart`, no client's sides depend on the examples of another, as an epsilon for whole clients requires. `by` marks the data
+    sets that were divided by content.
+    """
+
+    is_apart: bool = False
+    by: str = "content"
+
+    @property
+    def is_default(self) -> bool:
+        """Whether the user has chosen no test set."""
+        return bool(self.together) and not self.last
+
+    def choose_share(self, examples: int) -> float:
+        """Return the share for data of this size. It never rises as they grow, so growth moves no training example."""
+        return max(self.share, MAX_OF_A_CLIENT) if self.share * examples < self.together else self.share
+
+
+def identify_examples(x: npt.NDArray[Any], persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
+    """Yield what decides each example's set: its person if that is known, or else its input."""
+    return (one.tobytes() for one in (x if persons is None else persons))

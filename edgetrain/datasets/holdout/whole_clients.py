@@ -1,0 +1,68 @@
+"""Choose the clients whose examples are all test examples (`--test-clients`, ADR 62)."""
+
+import hashlib
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from typing import Self
+
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.values import share_of
+from edgetrain.datasets.owners import client_id
+from edgetrain.errors import UsageError
+
+
+@dataclass(frozen=True)
+class ClientChoice:
+    """The clients with these `names`, or else about a `share` of all, drawn with the `seed`."""
+
+    names: tuple[str, ...] = ()
+    share: float = 0
+    seed: int = 0
+
+    @classmethod
+    def parse(cls, given: object, seed: int) -> Self:
+        """Read a share, or names in a list or between commas. A whole number is a name.
+
+        Raises:
+            UsageError: it is neither.
+        """
+        share = share_of(given) if isinstance(given, str | float) and "," not in str(given) else None
+        if share is not None and 0 < share < 1:
+            return cls(share=float(share), seed=seed)
+        several = given.split(",") if isinstance(given, str) else given if isinstance(given, Iterable) else ()
+        names = sorted({str(name).strip() for name in several} - {""})
+        if not names or str(given).endswith("%"):
+            raise UsageError(
+                f"--test-clients is {given!r}: expected a share above 0 and below 1, such as 0.2, or names, such as 'north,south'"
+            )
+        return cls(tuple(names))
+
+    def choose(self, clients: Collection[str]) -> frozenset[str]:
+        """Return the test clients among these ids. Each has its own draw, so new clients move none from training to the test.
+
+        Raises:
+            UsageError: a name is unknown, or no client is left for training.
+        """
+        if unknown := [name for name in self.names if client_id(name) not in clients]:
+            raise UsageError(
+                f"--test-clients names {listed(unknown)}, but no such client has examples: expected some of "
+                f"{listed(sorted(clients))}, or a share such as 0.2"
+            )
+        drawn = [client for client in clients if self.draw(client) < self.share]
+        chosen = frozenset([*map(client_id, self.names)] or drawn or sorted(clients, key=self.draw)[:1])
+        if len(chosen) == len(clients):
+            fewer = "at least two clients" if len(clients) <= 1 else "fewer names, a smaller share or another --seed"
+            raise UsageError(f"--test-clients leaves no client for training: expected {fewer}")
+        return chosen
+
+    def draw(self, client: str) -> float:
+        """Return a number from 0 to 1 that depends only on the client's id and the seed."""
+        return int.from_bytes(hashlib.sha256(f"{self.seed} {client}".encode()).digest()[:8]) / 2.0**64
+
+
+def without_owners() -> UsageError:
+    """Return the error for test clients among examples that Edgetrain has divided."""
+    return UsageError(
+        "--test-clients needs real clients, but these examples are divided at random: expected a file or a folder for each client, "
+        "or --client-column; otherwise use --test-share"
+    )

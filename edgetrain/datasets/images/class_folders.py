@@ -1,0 +1,141 @@
+"""Read images from folders: one for each client, with one for each class in it."""
+
+from collections.abc import Iterator, Mapping
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.boxes.formats import other_format
+from edgetrain.datasets.class_folders import ClassFolders
+from edgetrain.datasets.class_layout import ClassFiles
+from edgetrain.datasets.holdout.image_sides import ImageGroups
+from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, UNKNOWN
+from edgetrain.datasets.holdout.sides import Sides
+from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
+from edgetrain.datasets.images.copies import fingerprint_pixels
+from edgetrain.datasets.images.networks import COLOURS
+from edgetrain.datasets.images.survey import find_damage, name_image_in_errors, survey_images
+from edgetrain.datasets.opening import FolderOptions
+from edgetrain.datasets.sources import ClientPart, checked_examples
+from edgetrain.datasets.splits import Split
+from edgetrain.errors import UsageError
+from edgetrain.inputs.images.decoding import UPPER_BITS, is_deep, own_formats
+from edgetrain.inputs.images.resizing import example_of
+from edgetrain.inputs.images.spec import is_like_image
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.example_identity import hash_rows
+
+#: An image's pixels, and whether they have more than 8 bits.
+Example = tuple[npt.NDArray[Any], bool]
+#: The bytes of a PNG that show its depth.
+HEADER: Final = 25
+DEEP: Final = (
+    "Images with 16 bits (divided by 256) or floats, whose pixels may not span 0 to 255, so the model has to scale them"
+)
+HEIC: Final = (
+    "Skipped HEIC images, which cannot be read; export them from the phone as JPEG, or convert them with heif-convert"
+)
+IMAGE_FILES: Final = ClassFiles(
+    noun="images",
+    example="image.jpg",
+    endings=own_formats(),
+    find_damage=find_damage,
+    unsupported={".heic": HEIC, ".heif": HEIC},
+    other_layout=", or for a detector the boxes, such as NAME.txt next to NAME.jpg",
+)
+
+
+class ImageClassFolders(ClassFolders):
+    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`). Near copies stay on one side."""
+
+    kind: ClassVar[str] = "pictures"
+    files = IMAGE_FILES
+
+    def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:
+        """Sort the images, or raise `UsageError` unless the task classifies images."""
+        shape = task.x.shape
+        if task.kind != "classification" or not is_like_image(shape):
+            boxes = (
+                other_format(folder)
+                or f"for images with boxes, use {option('coco')}, {option('voc')} or {option('yolo')}"
+            )
+            raise UsageError(f"task {task.name} is not an image classifier, as {option('images')} expects: {boxes}")
+        super().__init__(task, folder, options)
+        self._decoded = options.decoded
+        owned = self._by_client.get(options.owner, []) if options.owner else []
+        self.origins = {
+            name: [(image.origin, 1) for image in owned if (image.split is Split.TEST) == is_test]
+            for name, is_test in (("train", False), ("test", True))
+        }
+
+    def description(self) -> Mapping[str, Any]:
+        """Return the images by hash, how test examples are chosen, and how they are stored."""
+        described = {**super().description()}
+        described["pictures"] = described.pop("files")
+        return described | {"dtype": "uint8"} if self._fits_bytes else described
+
+    @cached_property
+    def _fits_bytes(self) -> bool:
+        """Return whether all clients' examples are uint8, which takes a quarter of the room. A trainer's code always gets float32."""
+        if self._task.is_trainer or self._task.x.shape[-1] != COLOURS or self._task.x_range is not None:
+            return False
+        return not survey_images(one.path for images in self._by_client.values() for one in images).deep
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """Yield the parts, client by client."""
+        seen = Remarks()
+        sides, groups, before = Sides(self.earlier_sides), None, 0
+        if isinstance(self._hold_out, ImportHoldOut):
+            ordered = (one for _, images in sorted(self._by_client.items()) for one in images)
+            groups = ImageGroups(((one.client, one.path.read_bytes) for one in ordered), self._hold_out)
+        for client, images in sorted(self._by_client.items()):
+            y = self._number_classes(images)
+            x = np.empty((len(images), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
+            for row, image in zip(x, images, strict=True):
+                self._read_into(row, image.path, seen)
+            self.notes = [*self._left_out, *seen.sentences()]
+            if not self._fits_bytes:
+                x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
+            own = np.array([image.split is Split.TEST for image in images])
+            if groups is None:
+                files = (image.path.read_bytes() for image in images)
+                held_out = own if self._has_test else self._hold_out.mark_by_content(client, len(y), files)
+            else:
+                rows, before = before + np.arange(len(y)), before + len(y)
+                owner = client if groups.is_apart and self.has_owners else None
+                drawn = groups.choose_test(sides, client, rows, self._find_earlier_sides(x, owner))
+                held_out = own if self._has_test else drawn
+                groups.record(rows, np.where(held_out, TEST, TRAINING))
+            paths = np.array([image.path for image in images], object)
+            for part in (False, True):
+                if (chosen := held_out == part).any():
+                    yield ClientPart(client, part, x if chosen.all() else x[chosen], y[chosen], files=paths[chosen])
+        if groups is not None:
+            notes, self.caveats = groups.describe_overlap()
+            self.notes = [*self.notes, *sides.describe_copies(), *notes]
+
+    def _find_earlier_sides(self, x: npt.NDArray[Any], owner: str | None) -> npt.NDArray[Any]:
+        """Return the sides that these images had. Earlier data sets have only their scaled pixels."""
+        if not len(self.earlier_sides):
+            return np.full(len(x), UNKNOWN)
+        return self.earlier_sides.find(hash_rows(x), [*map(fingerprint_pixels, x)], owner)["side"]
+
+    def _read_into(self, row: npt.NDArray[Any], path: Path, seen: Remarks) -> None:
+        """Write an image into its row of the examples. That row is what `decoded` keeps, so that no image is in memory twice."""
+
+        def place(example: Example) -> Example:
+            row[...] = example[0]
+            return row, example[1]
+
+        shape = self._task.x.shape
+        decode = partial(example_of, path, shape)
+        with name_image_in_errors(path):
+            _, has_levels = place(decode()) if self._decoded is None else self._decoded.get(path, shape, decode, place)
+        with path.open("rb") as file:
+            if has_levels or is_deep(file.read(HEADER)):
+                seen.add(DEEP if has_levels else UPPER_BITS, path.name)

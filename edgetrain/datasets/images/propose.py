@@ -1,0 +1,149 @@
+"""Generate a task that classifies images: choose its network, and make sure that its pretrained weights are here."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.text.names import listed, merge_spellings
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.images.class_folders import IMAGE_FILES
+from edgetrain.datasets.images.networks import SMALL_SIDE, choose_pretrained_side
+from edgetrain.datasets.images.survey import USUAL_PIXELS, ImageSurvey, survey_images
+from edgetrain.datasets.images.task_files import (
+    FOUR_BLOCKS_RATE,
+    LAST_BLOCK,
+    pretrained_image_task_source,
+    small_image_task_source,
+)
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.proposals import OF_CLIENTS
+from edgetrain.datasets.splits import Split
+from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
+from edgetrain.tasks.files.model_file import MODEL
+from edgetrain.tasks.pretrained.table import (
+    BACKBONES,
+    DINOV2,
+    EFFICIENTNET,
+    MOBILENET,
+    SMALL,
+    describe_network,
+    list_networks,
+)
+
+Say = Callable[[str], None]
+
+NETWORKS: Final = list_networks("images")
+
+
+def propose_task(request: TaskRequest) -> Proposal:
+    """Return a classifier for images in folders of classes, or for the request's classes alone."""
+    if (folder := request.folder) is None:
+        return Proposal(*propose_from_classes(request.classes, request.model, request.say))
+    return Proposal(
+        *propose_from_folder(folder.path, folder.options.clients, request.classes, request.model, request.say)
+    )
+
+
+def propose_from_folder(
+    folder: Path, clients: int | None, classes: tuple[str, ...], model: str | None, say: Say
+) -> tuple[str, list[str]]:
+    """Return the source of a task for images in folders of classes, and the reasons for its settings.
+
+    With `classes`, nothing in it comes from the images. `model` is the user's choice of a network, and `say` gets a line before a download.
+
+    Raises:
+        UsageError: there is no such network, or the weights of the chosen one are not available.
+        DataFileInvalid: the folder has another layout, or too few images that can be read.
+    """
+    _check_network(model)
+    layout = find_layout(folder, IMAGE_FILES, clients)
+    survey = survey_images(image.path for image in layout.files)
+    suitable, why = choose_network(survey)
+    if classes:
+        source, reasons = propose_from_classes(classes, model, say)
+        advice = [f"--model {SMALL} may suit them better, because {why}."] if suitable == SMALL and not model else []
+        return source, [*reasons, *advice]
+    labels = merge_spellings(image.label for image in layout.files)
+    owners = sorted({image.client for image in layout.files})
+    if len(labels) == 1:
+        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes"
+        raise DataFileInvalid(". ".join([lack, *layout.remarks.sentences()]))
+    folders = f"clients ({listed(owners)}), and their subfolders are classes" if layout.has_owners else "classes"
+    network, reasons = _settle_network(model, suitable, why, say)
+    largest = max(Counter(one.client for one in layout.files if one.split is not Split.TEST).values(), default=0)
+    side = choose_pretrained_side(network, largest)
+    if network != SMALL and side != choose_pretrained_side(network):
+        reasons.append(f"Images are scaled to only {side} pixels, so that a client's {largest:,} fit into its memory.")
+    source = _write_source(labels, OF_CLIENTS, survey.measure_pixel_range(), network, side)
+    return source, [f"The folders are {folders} ({listed(labels)}).", *reasons]
+
+
+def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) -> tuple[str, list[str]]:
+    """Do the same as `propose_from_folder` without any image, so that private runs, sites and devices can use the task."""
+    _check_network(model)
+    if len(classes) <= 1:
+        raise UsageError("a task for images needs at least two classes, as in --classes good,damaged")
+    network, reasons = _settle_network(
+        model, EFFICIENTNET.name, "a task with --classes takes nothing from the images", say
+    )
+    source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, choose_pretrained_side(network))
+    if network == DINOV2.name:
+        reasons.append(
+            "It takes the features of only the last block, which suit private runs. Without noise, it may be a little more "
+            f"accurate if you remove {LAST_BLOCK} and set learning_rate={FOUR_BLOCKS_RATE}."
+        )
+    return source, [f"The classes are those of --classes ({listed(classes)}).", *reasons]
+
+
+def choose_network(survey: ImageSurvey) -> tuple[str, str]:
+    """Return the network that suits these images, and the reason."""
+    if survey.side < SMALL_SIDE:
+        return (
+            SMALL,
+            f"the images are tiny ({survey.side} pixels, and a pretrained network is chosen from {SMALL_SIDE})",
+        )
+    if 2 * len(survey.deep) > survey.count:
+        return SMALL, "the images have 16 bits or floats, so they are probably no photographs"
+    return EFFICIENTNET.name, f"the images have 8 bits and {survey.side:,} pixels, like photographs"
+
+
+def _write_source(
+    labels: Sequence[str], origin: TaskOrigin, pixels: tuple[float, float], network: str, side: int
+) -> str:
+    if network == SMALL:
+        return small_image_task_source(labels, origin, pixels)
+    return pretrained_image_task_source(labels, origin, pixels, network, side)
+
+
+def _check_network(model: str | None) -> None:
+    if model not in (None, MODEL, *NETWORKS):
+        raise UsageError(f"--model is {model!r}: expected one of {', '.join(NETWORKS)} for a new task from images")
+
+
+def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tuple[str, list[str]]:
+    """Return the user's network, or else the suitable one if it is available, or else the next best; and sentences that say why."""
+    if model in NETWORKS:
+        _fetch_weights(model, say)
+        return model, [f"The model is {model}, {describe_network(model)}, as --model says."]
+    *firsts, last = (name for name in NETWORKS if name != suitable)
+    others = f"{', '.join(firsts)} or {last}"
+    try:
+        _fetch_weights(suitable, say)
+    except HubUnavailable as error:
+        network, reasons = MOBILENET.name, [f"{error}. Then delete the task's file, and repeat the command."]
+        try:
+            _fetch_weights(MOBILENET.name, say)
+        except (PackageMissing, NodeMissing, BuildFailed) as missing:
+            network, reasons = SMALL, [*reasons, f"{MOBILENET.name} is not available either: {missing}."]
+        return network, [*reasons, f"For now the model is {network}, {describe_network(network)}. It is less accurate."]
+    return suitable, [
+        f"The model is {suitable}, {describe_network(suitable)}, because {why} (use --model {others} to change it)."
+    ]
+
+
+def _fetch_weights(network: str, say: Say) -> None:
+    """Download or check a network's pretrained weights, if it has any."""
+    if network in BACKBONES:
+        BACKBONES[network].read_files(say)

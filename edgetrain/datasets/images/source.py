@@ -1,0 +1,53 @@
+"""Read images with classes or with boxes as clients' data."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+from edgetrain.common.text.names import plain
+from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.growth import Growth, find_class_growth, merge_counts
+from edgetrain.datasets.images.class_folders import IMAGE_FILES, ImageClassFolders
+from edgetrain.datasets.opening import BOXES, Folder
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.datasets.splits import Split
+from edgetrain.tasks.base import Task
+
+FILES: Final = IMAGE_FILES
+
+
+def open_source(task: Task, folder: Folder) -> ClientSource:
+    """Return the images in folders of classes, or those with annotations."""
+    chosen, options = folder.format(task), folder.options
+    if chosen not in BOXES:
+        return ImageClassFolders(task, folder.path, options)
+    from edgetrain.datasets.boxes.images import open_box_source
+
+    return open_box_source(
+        task if options.validates else task.changed(validation_share=0.0),
+        partial(folder.open_annotated, chosen),
+        options.hold_out,
+        options.classes,
+        has_share=options.has_share,
+        owner=options.owner,
+        decoded=options.decoded,
+    )
+
+
+def find_growth(task: Task, folder: Folder) -> Growth:
+    """Return the classes of images or of boxes that the task lacks."""
+    if (chosen := folder.format(task)) not in BOXES:
+        return find_class_growth(task, folder, FILES)
+    if task.kind != "detection" or task.takes_labels():
+        return Growth()
+    counts, own = folder.open_annotated(chosen, ()).objects_by_class, {*map(plain, task.labels)}
+    return Growth(merge_counts({name: count for name, count in counts.items() if plain(name) not in own}))
+
+
+def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:
+    """Return the number of an owner's training images, and `tell` what was skipped."""
+    if folder.formats()[0] in BOXES:  # which of them have annotations depends on the task's classes
+        return max(1, len(folder.image_files))
+    layout = find_layout(folder.path, FILES, None, folder.options.owner)
+    tell(layout.remarks.sentences())
+    return sum(image.split is not Split.TEST for image in layout.files)

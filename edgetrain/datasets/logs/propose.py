@@ -1,0 +1,227 @@
+"""Generate a task for the windows of logs."""
+
+from collections.abc import Iterable
+from copy import copy
+from dataclasses import replace
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.options import list_texts
+from edgetrain.common.text.names import listed, plain
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.logs.survey import TEMPERATURE, Clock, survey_clock
+from edgetrain.datasets.options import DataOptions, Learned
+from edgetrain.datasets.proposals import (
+    OF_CLIENTS,
+    explain_settings,
+    format_assignment,
+    format_origin,
+    format_rare_classes,
+    format_value,
+    quote_text,
+)
+from edgetrain.datasets.public_values import parse_public_values
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables
+from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
+from edgetrain.errors import UsageError
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.units import parse_duration, parse_rate
+from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.survey import explain_left_out
+
+LINEAR, SMALL = "linear", "small"
+DESCRIPTIONS: Final = {
+    LINEAR: f"a layer on fixed features, solved in one round (use --model {SMALL} for options that need gradients, such as privacy)",
+    SMALL: "a small network on fixed features, trained in steps",
+}
+SOLVED: Final = "learner = edgetrain.Linear()  # solves the last layer in one round"
+IN_STEPS: Final = """run_defaults = RunDefaults(rounds=30)
+client = ClientSettings(
+    steps=20, batch_size=64, optimizer="adam", learning_rate=0.012, schedule=Schedule(name="cosine", final=0.1)
+)"""
+
+
+def propose_task(request: TaskRequest) -> Proposal:
+    """Return a task for logs. With `--bounds`, no number in it comes from them.
+
+    Raises:
+        UsageError: an option is missing or invalid, or the logs do not show their clock or their labels.
+    """
+    options, public, model = request.options, parse_public_values(request.options), request.model or LINEAR
+    if model not in DESCRIPTIONS:
+        raise UsageError(f"--model is {model!r}: expected {LINEAR} or {SMALL} for a new task from logs")
+    if options.window is None:
+        raise UsageError("a task for logs needs --window, such as --window 2.56s")
+    window, rate = parse_duration("window", options.window), parse_rate(options.rate)
+    tables = None if request.folder is None else request.folder.tables.view_as_logs()
+    if public is not None and rate is not None:
+        origin = TaskOrigin(kind="public", given=public.checksum)
+        clock, survey = _describe_logs(tables, options, public, window, rate)
+    elif public is not None or tables is None or request.classes:
+        raise UsageError(
+            "a task that takes nothing from the logs needs --rate, and --bounds for each channel, as in --rate 50 --bounds ax=-2:2"
+        )
+    else:
+        origin, clock = OF_CLIENTS, survey_clock(tables, window, rate, options.time_column)
+        _count_samples(options, clock.rate)  # a refusal need not wait for the survey
+        survey = survey_tables(_hide_clock(tables, clock), Learned(options.learn).value if options.learn else None)
+    channels, left_out = _choose_channels(survey.columns, public.bounds if public else list_texts(options.keep_column))
+    settings = _make_settings(options, clock, channels, survey.columns)
+    reasons = [
+        *explain_settings(survey, can_learn=public is None, can_keep=public is None),
+        *(f"The column {name} is left out, because {reason}." for name, reason in left_out.items()),
+        *_explain_windows(settings),
+        f"The model is {model}, {DESCRIPTIONS[model]}.",
+    ]
+    if not survey.classes:
+        reasons.append(f"A window's label is the mean of its values of {survey.label}.")
+    return Proposal(_write_source(settings, channels, survey, origin, model), reasons)
+
+
+def _describe_logs(
+    tables: Tables | None, options: DataOptions, public: PublicValues, window: float, rate: float
+) -> tuple[Clock, TableSurvey]:
+    """Return what follows from the public values, and from the names of the logs' columns if there are logs."""
+    if options.learn or options.keep_column:
+        raise UsageError("--learn and --keep-column cannot be combined with --bounds, which say what each column is")
+    if tables is None:
+        survey = derive_survey(public, options.label_column or "label", missing=list_texts(options.missing))
+        return Clock(options.time_column or "time", rate), survey
+    column = options.time_column or survey_clock(tables, window, rate, None).column
+    clock = Clock(column, rate, day_first=tables.options.reading.day_first)
+    return clock, describe_tables(_hide_clock(tables, clock), public)
+
+
+def _hide_clock(tables: Tables, clock: Clock) -> Tables:
+    """Return the same tables, in which a survey ignores the clock."""
+    hidden = copy(tables)
+    tables.forget()
+    if clock.column is not None:
+        hidden.options = replace(tables.options, ignored=(*tables.options.ignored, clock.column))
+    return hidden
+
+
+def _choose_channels(columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
+    """Return the channels among a table's inputs, and why each other one is none. The user has named the `wanted` ones."""
+    channels, left_out, kept = [], {}, {TEMPERATURE, *map(plain, wanted)}
+    for column in columns.columns:
+        name = plain(column.name)
+        if not isinstance(column, Number) or column.unit:
+            left_out[column.name] = "a channel has plain numbers"
+        elif NAME.fullmatch(name) and name not in kept:
+            left_out[column.name] = explain_left_out(column.name, IS_CLOCK)
+        else:
+            channels.append(column)
+    return channels, left_out
+
+
+def _count_samples(options: DataOptions, rate: float) -> tuple[int, int]:
+    """Return the samples of a window and of a hop. Windows for private runs do not overlap, so that each sample is in only one."""
+    length = round(parse_duration("window", options.window) * rate)
+    fewest, most = limits.MIN_WINDOW_SAMPLES, limits.MAX_WINDOW_SAMPLES
+    if rate > limits.MAX_LOG_RATE:
+        raise UsageError(
+            f"the logs have {rate:,.0f} rows in a second: expected a --rate of at most {limits.MAX_LOG_RATE:,}"
+        )
+    if not fewest <= length <= most:
+        raise UsageError(
+            f"--window {options.window} has {length:,} samples at {rate:g} Hz: expected {fewest} to {most:,}, which is "
+            f"{fewest / rate:g}s to {most / rate:g}s, or another --rate to resample to"
+        )
+    if options.hop is None:
+        return length, length if options.bounds else length // 2
+    if not (hop := round(parse_duration("hop", options.hop) * rate)):
+        raise UsageError(f"--hop is {options.hop}: expected at least one sample, which is {1 / rate:g}s")
+    return length, hop
+
+
+def _make_settings(options: DataOptions, clock: Clock, channels: list[Number], columns: Columns) -> Windows:
+    if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
+        raise UsageError(
+            f"{len(channels)} of the columns {listed(columns.names)} have plain numbers: expected 1 to {limits.MAX_LOG_CHANNELS} "
+            "channels; --ignore-column leaves one out"
+        )
+    if clock.column in columns.names:
+        raise UsageError(f"{clock.column} is the clock: expected no --bounds for it, or another --time-column")
+    length, hop = _count_samples(options, clock.rate)
+    return Windows(
+        channels=tuple(one.name for one in channels),
+        rate=clock.rate,
+        length=length,
+        hop=hop,
+        time_column=clock.column,
+        time_unit=clock.unit,
+        missing=columns.missing,
+        decimal=next((one.decimal for one in channels if one.decimal), None),
+        day_first=clock.day_first,
+    )
+
+
+def _explain_windows(settings: Windows) -> list[str]:
+    unit = f", in {settings.time_unit}" if settings.time_unit else ""
+    clock = (
+        f"The clock is the column {settings.time_column}{unit}"
+        if settings.time_column
+        else "The rows count as evenly spaced"
+    )
+    return [
+        f"{clock}, and the rate is {settings.rate:g} Hz (use --time-column and --rate to change them).",
+        f"An example is a window of {settings.length} samples, and one starts every {settings.hop / settings.rate:g} s "
+        "(use --hop to change it).",
+    ]
+
+
+def _write_source(
+    settings: Windows, channels: list[Number], survey: TableSurvey, origin: TaskOrigin, model: str
+) -> str:
+    remarks = {
+        "rate": "  # samples in a second; logs with another rate are resampled",
+        "length": f"  # samples, which is {settings.length / settings.rate:g} s",
+        "hop": "  # samples from one window to the next",
+        "max_gap": "  # no window spans a longer step between two readings, in samples",
+    }
+    fields = "".join(
+        f"    {name}={format_value(value)},{remarks.get(name, '')}\n"
+        for name, value in settings.model_dump(mode="json").items()
+        if value not in (None, []) or name == "time_column"
+    )
+    column = f"label_column = {quote_text(survey.label)}\n" if survey.classes else ""
+    stack = ["layers.Input(input_kind.shape),", "edgetrain.backbones.motion(input_kind.length, means, deviations),"]
+    imports, training = "TaskOrigin", SOLVED
+    if model == SMALL:
+        imports, training = "ClientSettings, RunDefaults, Schedule, TaskOrigin", IN_STEPS
+        stack.append('layers.Dense(32, activation="tanh"),')
+    stack.append("layers.Dense(len(labels)),")
+    if not survey.classes:
+        mean, deviation = survey.numbers.scale
+        stack.append(f"layers.Rescaling({deviation!r}, {mean!r}),  # the labels' standard deviation and mean")
+    layers = "".join(f"            {line}\n" for line in stack)
+    return f'''"""Predicts {quote_text(survey.label)[1:-1]} from windows of logs. Generated by Edgetrain; edit it as you like."""
+
+import edgetrain
+from edgetrain.contracts import {imports}
+from edgetrain.inputs import Windows
+
+{format_origin(origin)}
+{column}{format_assignment("labels", [*map(quote_text, survey.classes or (survey.label,))], "()")}
+input_kind = Windows(
+{fields})
+# The rough scale of each channel.
+{format_assignment("means", [repr(one.mean) for one in channels], "[]")}
+{format_assignment("deviations", [repr(one.deviation) for one in channels], "[]")}
+{format_rare_classes(survey)}
+model_name = "{model}"
+{training}
+
+
+def model():
+    from keras import Sequential, layers
+
+    return Sequential(
+        [
+{layers}        ]
+    )
+'''

@@ -1,0 +1,285 @@
+"""Import logs: each window is an example."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, replace
+from itertools import groupby
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.client_parts import take_rows
+from edgetrain.datasets.growth import Growth, find_table_growth
+from edgetrain.datasets.holdout.known_sides import UNKNOWN
+from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.logs.labelled import (
+    LabelledWindow,
+    choose_last,
+    cut_labelled,
+    find_block_starts,
+    find_overlapping,
+)
+from edgetrain.datasets.owners import client_id, client_ids, divide_rows
+from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
+from edgetrain.datasets.tables.contradictions import check_columns
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.rows import group_rows
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.declarations import require_settings
+from edgetrain.inputs.logs.ordering import COPIES
+from edgetrain.inputs.logs.reader import explain_no_window
+from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.units import parse_duration, parse_rate
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.labels import WITHOUT_LABEL, skip_new_classes
+from edgetrain.inputs.tables.persons import person_keys
+from edgetrain.inputs.tables.table import Table
+from edgetrain.tasks.base import Task, advise_generating
+from edgetrain.tasks.example_identity import hash_rows
+
+if TYPE_CHECKING:
+    from edgetrain.datasets.opening import Folder
+
+BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
+#: Windows, each with its person if the owner names them, and its file.
+Owned = list[tuple[LabelledWindow, int, Path | None]]
+
+
+def open_source(task: Task, folder: "Folder") -> ClientSource:
+    """Return the windows of the logs in a folder."""
+    options = folder.options
+    return LogSource(
+        task,
+        folder.open_tables(task),
+        options.hold_out,
+        options.input_options,
+        skips_new_classes=options.skips_new_classes,
+    )
+
+
+def find_growth(task: Task, folder: "Folder") -> Growth:
+    """Return the classes that the logs have, and the task lacks."""
+    return find_table_growth(task, folder.tables.view_as_logs())
+
+
+class LogSource(RecordingSource):
+    """Logs with a column of labels. A file is one log, or one for each client or person that it names."""
+
+    kind: ClassVar[str] = "csv"
+
+    def __init__(
+        self,
+        task: Task,
+        tables: Tables,
+        hold_out: HoldOut,
+        given: Mapping[str, str],
+        *,
+        skips_new_classes: bool = False,
+    ) -> None:
+        """`given` are the options for logs. Raises `UsageError` if they contradict the task."""
+        settings, options = require_settings(task, Windows), tables.options
+        self._task, self._tables, self._hold_out, self._settings = task, tables.view_as_logs(), hold_out, settings
+        self._rate, self._time_column = parse_rate(given.get("rate")), given.get("time_column")
+        self._has_classes = task.kind == "classification"
+        self._skips_new_classes = skips_new_classes and self._has_classes
+        label = options.label_column or (task.label_column if self._has_classes else None)
+        channels = Columns(*map(Number, settings.channels), missing=settings.missing)
+        self._form = Form.create(task.name, task.kind, task.labels, label, channels)
+        self._clients, self.has_owners = options.clients or len(tables), options.clients is None
+        check_columns(task, self._form, options)
+        if task.kind == "multilabel":
+            raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
+        for name, samples in (("window", settings.length), ("hop", settings.hop)):
+            if name in given and round(parse_duration(name, given[name]) * settings.rate) != samples:
+                raise UsageError(
+                    f"{option(name)} is {given[name]}, and task {task.name} has {samples / settings.rate:g}s. {advise_generating(task)}"
+                )
+
+    def description(self) -> Mapping[str, Any]:
+        """Return the logs by hash, and all that decides their windows."""
+        options = {
+            **asdict(self._tables.options.reading),
+            **asdict(self._tables.options),
+            "reading": None,
+            "is_log": None,
+        }
+        options |= {"label_column": [*self._form.learned], "rate": self._rate, "time_column": self._time_column}
+        return {
+            "kind": self.kind,
+            "files": self._tables.hashes(),
+            "hold_out": asdict(self._hold_out),
+            "windows": self._settings.to_json(),
+            **{name: value for name, value in options.items() if value not in (None, (), {})},
+        }
+
+    def list_classes(self) -> ClientClasses:
+        """See `RecordingSource`."""
+        if self._tables.options.client_column is None and self._clients < MIN_CLIENTS:
+            return {}
+        return super().list_classes()
+
+    def __len__(self) -> int:
+        """Return the number of parts: two for each client, as far as the clients are known."""
+        return 2 * self._clients
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """Yield the parts, client by client."""
+        options, remarks = self._tables.options, self._tables.remarks()
+        is_by_file = options.client_column is None and options.clients is None
+        # Windows are in memory until their client is complete.
+        for _, together in groupby(self._cut_logs(remarks), lambda one: is_by_file and one[0]):
+            by_name = defaultdict[str, Owned](list)
+            for count, (name, window, person) in enumerate(together):
+                if count * window.x.nbytes >= limits.MAX_WINDOWS_BYTES:
+                    raise DataFileInvalid(
+                        f"the logs of {name} give too many windows: expected at most {count:,} for a client, or for all clients "
+                        "if they share files; use a longer hop, a lower rate, or fewer logs"
+                    )
+                by_name[name if self.has_owners else "all"].append((window, person, self._tables.last_file))
+            ids = client_ids(by_name, remarks)
+            self._clients = max(self._clients, len(ids))
+            for name in sorted(by_name, key=ids.__getitem__):
+                yield from self._make_parts(ids[name], by_name.pop(name), remarks)
+        self.notes = remarks.sentences()
+
+    def _cut_logs(self, remarks: Remarks) -> Iterator[tuple[str, LabelledWindow, int]]:
+        """Yield all windows, each between its client and its person."""
+        settings, skipped, total, lack = self._settings, Counter[str](), 0, ""
+        self.origins = {"train": []}
+        self._earlier = self.restore_settings(settings)
+        self._untraced = [*self._earlier]
+        self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
+        for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
+            counts, before = Counter[str](), total
+            for name, person, log in self._split_logs(client, table):
+                parser = RowParser(settings, counts, self._rate, self._time_column)
+                labels, learned = self._read_labels(log, skipped, counts)
+                seconds, values, rows = parser.parse_whole(log)
+                named = *settings.channels, self._tables.options.client_column, self._tables.options.person_column
+                note_unused(log, [*learned, parser.find_clock(log), *map(log.find, filter(None, named))])
+                lack = lack or explain_no_window(log.where, settings, seconds)
+                sides, copies = self._trace_rows(name, log, labels, has_clock=parser.find_clock(log) is not None)
+                earlier_copies = counts[COPIES]
+                try:
+                    for window in cut_labelled(
+                        settings, seconds, values, labels[rows], counts, are_classes=self._has_classes
+                    ):
+                        total += 1
+                        yield name, window._replace(side=int(sides[slice(*window.rows)].min(initial=UNKNOWN))), person
+                except DataFileInvalid as error:
+                    raise DataFileInvalid(f"{log.where}: {error}") from None
+                if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
+                    self.has_traced_sides = False
+            if total == before:
+                remarks.name("Skipped, because they have no whole window with a label", table.name)
+            elif self._tables.options.owner:
+                self.origins["train"].append((self._tables.find_origin(table), total - before))
+            for remark, count in (+counts).items():
+                remarks.add(remark, table.name, count)
+            for remark, what in table.notes:
+                remarks.name(remark, what)
+        self.has_traced_sides &= not self._untraced
+        note_other_classes(skipped, remarks)
+        if lack and not total and not skipped:
+            raise DataFileInvalid(f"{lack}, with one label; or a task with a shorter window")
+
+    def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
+        """Cut a client's log with the earlier settings. Return the side of each ordered row, and the numbers of skipped copies."""
+        sides, copies, rate = np.full(len(log), UNKNOWN, np.uint8), set[int](), None if has_clock else self._rate
+        for settings in self._earlier:
+            counts, owner = Counter[str](), self._choose_owner(client_id(name))
+            try:
+                seconds, values, rows = RowParser(settings, counts, rate, self._time_column).parse_whole(log)
+                for window in cut_labelled(
+                    settings, seconds, values, labels[rows], counts, are_classes=self._has_classes
+                ):
+                    (side,) = self.earlier_sides.find(hash_rows(window.x[None]), owner=owner)["side"]
+                    own = sides[slice(*window.rows)]
+                    np.minimum(own, side, out=own)
+                    if side != UNKNOWN and settings in self._untraced:
+                        self._untraced.remove(settings)
+            except DataFileInvalid:  # as when it has lost a channel; the import then warns
+                self.has_traced_sides = False
+            copies.add(counts[COPIES])
+        return sides, copies
+
+    def _choose_owner(self, client: str) -> str | None:
+        """Return the client if only its own earlier examples may decide its sides."""
+        is_apart = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_apart
+        return client if is_apart and self.has_owners else None
+
+    def _split_logs(self, client: str, table: Table) -> Iterator[tuple[str, int, Table]]:
+        """Yield the logs in a table, each with its client and its person."""
+        if (place := self._tables.places(table)[0]) is not None:
+            table = table.drop_rows(table.numbers(place).gaps, "Skipped rows without a client")
+            yield from ((name, 0, table.rows(rows)) for name, rows in group_rows(table, place))
+        elif (column := self._tables.options.person_column) is not None:
+            keys = person_keys(table, column)
+            order = np.argsort(keys, kind="stable")
+            for rows in np.split(order, np.flatnonzero(np.diff(keys[order])) + 1):
+                yield client, int(keys[rows[0]]), table.rows(rows)
+        else:
+            yield client, 0, table
+
+    def _read_labels(self, log: Table, skipped: Counter[str], counts: Counter[str]) -> tuple[Array, list[int]]:
+        """Return each row's labels or NaN, and the positions of their columns. Rows of new classes may be added to `skipped`."""
+        known = replace(log, notes=[])
+        if self._skips_new_classes and (place := log.find(self._form.learned[0])) is not None:
+            known, others = skip_new_classes(known, place, Classes(self._form.labels))
+            skipped.update(others)
+        labelled, y, weights, places = self._form.extract_labels(known)
+        if weights is not None:
+            raise DataFileInvalid(f"{log.where} has the column {SAMPLE_WEIGHT}, but windows take no weights: rename it")
+        log.notes.extend(note for note in known.notes if note[0] != WITHOUT_LABEL)
+        if self._has_classes:
+            counts[WITHOUT_LABEL] += len(known) - len(labelled)
+        labels = np.full((len(log), len(places)), np.nan)
+        labels[np.searchsorted(log.lines, labelled.lines)] = y.reshape(-1, len(places))
+        return labels, places
+
+    def _make_parts(self, client: str, owned: Owned, remarks: Remarks) -> Iterator[ClientPart]:
+        """Yield the training and the test part of a client, or those of all clients if Edgetrain divides the windows."""
+        options = self._tables.options
+        x, y, overlaps, _, sides, keys, files = map(
+            np.array, zip(*((*window, *origin) for window, *origin in owned), strict=True)
+        )
+        owned.clear()
+        x, y = checked_examples(self._task, f"client {client}", x, y[:, 0].astype(np.int64) if self._has_classes else y)
+        persons = None if options.person_column is None else keys
+        tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
+        trained = ~find_overlapping(tested, overlaps)
+        if lost := int((~trained & ~tested).sum()):
+            remarks.add(BESIDE_TEST, client, lost)
+        shares = {client: np.arange(len(y))}
+        if options.clients is not None:
+            shares = divide_rows(y, options.clients, options.alpha, replace(self._hold_out, last=False))
+        for name, rows in shares.items():
+            for is_test, chosen in ((False, rows[trained[rows]]), (True, rows[tested[rows]])):
+                if len(chosen):
+                    yield ClientPart(
+                        name, is_test, x[chosen], y[chosen], persons=take_rows(persons, chosen), files=files[chosen]
+                    )
+
+    def _choose_tested(
+        self, client: str, x: Array, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
+    ) -> Array:
+        """Return which of a client's windows are test windows. `sides` are those that their rows had with other settings."""
+        hold_out = self._hold_out
+        if hold_out.last or not hold_out.share or persons is not None:
+            return hold_out.mark_tests(client, x, persons)
+        if not isinstance(hold_out, ImportHoldOut):  # an owner keeps no record of earlier sides
+            return hold_out.mark_tests(client, x)[find_block_starts(overlaps)]
+        known = self.earlier_sides.find(hash_rows(x), owner=self._choose_owner(client))["side"]
+        share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
+        classes = y if self._has_classes else np.zeros(len(y))
+        return choose_last(classes, overlaps, share, np.minimum(known, sides))

@@ -1,0 +1,180 @@
+"""Find the clock and the rate of the logs from which a task is generated."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass, replace
+from itertools import islice
+from statistics import median_low
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import SECONDS, TimeUnit
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.rows import group_rows
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
+from edgetrain.inputs.logs.rows import order_rows, read_channel
+from edgetrain.inputs.logs.times import USUAL_UNITS, Notation, choose_unit, list_named_clocks, measure_steps
+from edgetrain.inputs.logs.units import find_named_unit
+from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.clocks import UNIX_TIMES, are_unix_times, is_clock, is_in_order
+from edgetrain.inputs.tables.dates import day_orders
+from edgetrain.inputs.tables.table import Table
+
+#: The logs whose rates are measured, and the rows in which the clock is searched.
+MAX_LOGS: Final = 5
+MAX_SEARCHED_ROWS: Final = 10_000
+#: The name of a clock that may also be that of a channel.
+TEMPERATURE: Final = "t"
+#: A step of this many times the usual one is a gap.
+LONG_STEP: Final = 5
+#: A clock is regular if this share of its steps are within this fraction of the usual one. Its other steps are lost rows.
+REGULAR, NEAR = 0.85, 0.02
+#: A rate is rounded to a whole number, or to that of a whole number of seconds, if that changes it by at most this fraction.
+ROUNDING: Final = 0.005
+
+
+@dataclass(frozen=True)
+class Clock:
+    """The `column` with the times, if there is one, their `unit` if they are numbers, and the rows in a second."""
+
+    column: str | None
+    rate: float
+    unit: TimeUnit | None = None
+    day_first: bool | None = None
+
+
+def survey_clock(tables: Tables, window: float, rate: float | None, column: str | None) -> Clock:
+    """Return the clock of the first logs. `window` is in seconds; `rate` and `column` are the user's, if they were given.
+
+    Raises:
+        DataFileInvalid: the logs do not show it; the message names the options that do.
+    """
+    options, clocks = tables.options, list[Clock]()
+    taken = [*filter(None, (options.label_column, options.client_column, *options.ignored, *options.kept))]
+    for log in islice(_read_logs(tables), MAX_LOGS):
+        if column is not None:
+            place = log.place(column, f"one for {option('time_column')}")
+        elif (found := find_clock(log, taken)) is not None:
+            place = found
+        elif rate is not None:
+            return Clock(None, rate)
+        else:
+            raise DataFileInvalid(
+                f"{log.where} has no column that is clearly its clock: expected {option('time_column')} with its name, or "
+                f"{option('rate')} with the rows in a second"
+            )
+        clocks.append(_measure_clock(_select_readings(log, place, taken), place, window, rate))
+    if not clocks:
+        raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
+    return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks))
+
+
+def find_clock(log: Table, taken: Collection[str]) -> int | None:
+    """Return the position of the column that is most likely the clock: one that is named so, and has the finest times."""
+    top, named, ranks = log.rows(slice(MAX_SEARCHED_ROWS)), list_named_clocks(log, taken), {}
+    others = {*map(log.find, taken)}
+    for place, name in enumerate(log.names):
+        if not name or place in others or (notation := Notation.detect(top, place)) is None:
+            continue
+        is_certain = place in named or notation.form != "number"
+        if notation.form == "number" and not _are_times(name, top.numbers(place).values, is_named=place in named):
+            continue
+        different = len(distinct(top.columns[place])[0])
+        ranks[place] = different > 1, is_certain, different
+    return max(ranks, key=ranks.__getitem__, default=None)
+
+
+def _are_times(name: str, values: Array, *, is_named: bool) -> bool:
+    """Return whether a column of numbers is a clock, and neither a measurement nor a count of the rows."""
+    has_unit = find_named_unit(name) is not None
+    if (np.diff(values) == 1).all() and not has_unit:
+        return are_unix_times(values) or (is_named and values[0] > 1)
+    return (is_named and plain(name) != TEMPERATURE) or is_clock(name, values) or (has_unit and is_in_order(values))
+
+
+def measure_period(times: Array) -> float:
+    """Return the usual time from one row to the next, in spite of jitter, rounding, late rows and gaps."""
+    steps, changes = measure_steps(times), np.diff(times)
+    usual = float(np.median(steps))
+    if (is_near := np.abs(steps / usual - 1) < NEAR).mean() >= REGULAR and not (
+        abs(steps[~is_near] / usual - 1) < 1 / 3
+    ).any():
+        return float(steps[is_near].mean())
+    longest = LONG_STEP * np.quantile(np.abs(changes[changes != 0]), 0.9)
+    return float(changes[np.abs(changes) <= longest].mean())
+
+
+def _read_logs(tables: Tables) -> Iterator[Table]:
+    for _, table in tables.read(tables.options.reading, Remarks()):
+        place = tables.places(table)[0]
+        logs = [table] if place is None else (table.rows(rows) for _, rows in group_rows(table, place))
+        yield from (log for log in logs if len(log) >= limits.MIN_WINDOW_SAMPLES)
+
+
+def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
+    """Return the rows of the fastest sensor, if each of several writes rows of its own; otherwise all rows."""
+    top, others = log.rows(slice(MAX_SEARCHED_ROWS)), {clock, *map(log.find, taken), *list_named_clocks(log, ())}
+    shares = {at: np.isfinite(top.numbers(at).values).mean() for at in range(len(log.names)) if at not in others}
+    if not 0 < max(shares.values(), default=0) < REGULAR:
+        return log
+    return log.rows(~log.numbers(max(shares, key=shares.__getitem__)).gaps)
+
+
+def _measure_clock(log: Table, place: int, window: float, rate: float | None) -> Clock:
+    notation, name, day_first, unit = Notation.detect(log, place) or Notation(), log.names[place], log.day_first, None
+    if notation.form == "number":
+        times = read_channel(log, place, None, alone=False)
+    else:
+        times = notation.read_seconds(log, place, day_first, alone=False)
+        if day_first is None and (shown := day_orders(log.columns[place][[0, -1]]).keys() - {None}):
+            day_first = True in shown
+    times = times[order_rows(times)]
+    ticks = np.diff(np.unique(times))
+    if len(ticks) and (period := measure_period(times)) > 0:
+        if notation.form == "number":
+            unit = find_named_unit(name) or _guess_unit(log, place, float(np.median(times)), period, window, rate)
+        tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]
+        _refuse_bursts(log, place, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
+        if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
+            return Clock(name, _round_rate(1 / period), unit, day_first)
+    raise DataFileInvalid(
+        f"{log.cell(0, place)}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "
+        f"times that are not rounded, as a spreadsheet may do; or {option('ignore_column', name)} and {option('rate')}"
+    )
+
+
+def _refuse_bursts(log: Table, place: int, steps: Array, longest: float, window: float) -> None:
+    """Refuse a clock that spends most of its time in short pauses, each longer than `longest` seconds."""
+    short = steps[steps < window]
+    if short[short > longest].sum() > short.sum() / 2:
+        raise DataFileInvalid(
+            f"{log.where}: the rows come in bursts, so {log.describe_column(place)} may say when they were received: expected "
+            f"{option('time_column')} with the sensor's own clock; or {option('ignore_column', log.names[place])} and {option('rate')}"
+        )
+
+
+def _guess_unit(log: Table, place: int, middle: float, period: float, window: float, rate: float | None) -> TimeUnit:
+    """Return the unit that fits the given rate, or else the only one in which a window has an allowed number of rows."""
+    if rate is not None:
+        return choose_unit(period, rate, None)
+    lengths = {unit: round(window / period / SECONDS[unit]) for unit in USUAL_UNITS}
+    fitting = [unit for unit in lengths if limits.MIN_WINDOW_SAMPLES <= lengths[unit] <= limits.MAX_WINDOW_SAMPLES]
+    since_1970 = [unit for unit in USUAL_UNITS[:-1] if UNIX_TIMES[0] < middle * SECONDS[unit] < UNIX_TIMES[1]]
+    # A time since booting may look like one since 1970, but then its rows would be many windows apart.
+    if units := [unit for unit in since_1970 if lengths[unit]] or fitting:
+        return units[0]
+    raise DataFileInvalid(
+        f"{log.where}: {log.describe_column(place)} advances by {period:.3g} in a row, and has no unit: expected {option('rate')}, or a "
+        f"{option('window')} of {limits.MIN_WINDOW_SAMPLES} to {limits.MAX_WINDOW_SAMPLES:,} rows"
+    )
+
+
+def _round_rate(rate: float) -> float:
+    whole = float(round(rate)) if rate > 1 else 1 / round(1 / rate)
+    return whole if abs(whole / rate - 1) <= ROUNDING else float(f"{rate:.4g}")

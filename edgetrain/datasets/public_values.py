@@ -1,0 +1,103 @@
+"""Parse what a user declares as public about the clients' data: classes, bounds and categories."""
+
+import csv
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from edgetrain.common.options import flag, list_texts
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.values import number_of
+from edgetrain.datasets.tables.public_columns import Bounds, PublicValues
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.survey import WITH_UNIT
+
+if TYPE_CHECKING:
+    from edgetrain.datasets.options import DataOptions
+
+
+def parse_classes(options: "DataOptions") -> tuple[str, ...]:
+    """Return the names of `--classes`, or none.
+
+    Raises:
+        UsageError: a name is empty, or is there twice.
+    """
+    return () if options.classes is None else _names("--classes", options.classes)
+
+
+def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
+    """Return the names of `--text-column`.
+
+    Raises:
+        UsageError: a name is empty or there twice, or another option gives its column another role.
+    """
+    given = list_texts(options.text_column)
+    names = _names("--text-column", given) if given else ()
+    for role in ("label_column", "client_column", "ignore_column", "keep_column"):
+        for name in names:
+            if plain(name) in map(plain, list_texts(getattr(options, role))):
+                raise UsageError(f"--text-column and {flag(role)} both name {name}: expected only one of them")
+    return names
+
+
+def parse_public_values(options: "DataOptions") -> PublicValues | None:
+    """Return what the options say about the columns of tables, or None if they have no bounds, categories, or text with classes.
+
+    Raises:
+        UsageError: a value is invalid, or a column is described twice.
+    """
+    epsilon = options.statistics_epsilon
+    if epsilon is not None and (options.bounds is None or number_of(epsilon) is None or epsilon < 0):
+        raise UsageError(
+            f"--statistics-epsilon is {epsilon!r}: expected 0 or more, and --bounds for the columns of numbers"
+        )
+    texts = list_text_columns(options)
+    if options.bounds is None and options.categories is None and not (texts and options.classes):
+        return None
+    bounds = [(name, _bounds(name, given)) for name, given in _by_column("--bounds", options.bounds, "age=18:90")]
+    categories = [
+        (name, _names(f"--categories {name}", given))
+        for name, given in _by_column("--categories", options.categories, "size=S,M,L")
+    ]
+    _names(
+        "--text-column, --bounds and --categories" if texts else "--bounds and --categories",
+        [*(name for name, _ in (*bounds, *categories)), *texts],
+    )
+    return PublicValues(dict(bounds), dict(categories), parse_classes(options), epsilon, texts)
+
+
+def _by_column(option: str, given: Any, example: str) -> Iterator[tuple[str, Any]]:
+    if isinstance(given, Mapping):
+        yield from ((str(name), value) for name, value in given.items())
+        return
+    for text in [given] if isinstance(given, str) else given or ():
+        name, equals, value = str(text).partition("=")
+        if not equals or not name.strip():
+            raise UsageError(f"{option} is {text!r}: expected a column's name and its values, as in {example}")
+        yield name.strip(), value
+
+
+def _bounds(name: str, given: Any) -> Bounds:
+    ends = given.replace("..", ":").split(":") if isinstance(given, str) else given
+    texts = [str(end).strip() for end in ends] if isinstance(ends, list | tuple) else []
+    units = [match[1] or match[2] for text in texts if number_of(text) is None and (match := WITH_UNIT.fullmatch(text))]
+    unit = units[0] if units else ""
+    numbers = [number_of(text.replace(unit, "")) for text in texts]
+    match numbers:
+        case [float(low), float(high)] if low < high:
+            return Bounds(low, high, unit)
+    raise UsageError(
+        f"--bounds {name} is {given!r}: expected a lower and a higher number without separators, as in {name}=0:1500.5"
+    )
+
+
+def _names(option: str, given: Any) -> tuple[str, ...]:
+    parts = next(csv.reader([given.replace("\n", " ")], skipinitialspace=True), []) if isinstance(given, str) else given
+    names = tuple(str(part).strip() for part in parts) if isinstance(parts, list | tuple) else ()
+    if not names or not all(names):
+        raise UsageError(f"{option} is {given!r}: expected names with commas between them")
+    seen = set[str]()
+    for name in names:
+        if plain(name) in seen:
+            raise UsageError(f"{option}: {name} is there twice: expected each name once")
+        seen.add(plain(name))
+    return names

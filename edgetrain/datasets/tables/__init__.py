@@ -1,0 +1,1 @@
+"""Read labelled tables as clients' data, describe those of sites, and generate a task for them."""

@@ -1,0 +1,84 @@
+"""Refuse options for tables that contradict an existing task."""
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.tables.files import TableOptions
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, Text
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.table import Table
+from edgetrain.tasks.base import Task, advise_generating, columns_of
+
+
+def check_columns(task: Task, form: Form, options: TableOptions) -> None:
+    """Refuse a column with two roles, and a kept one that the task does not take."""
+    inputs = {plain(column.name): column for column in form.columns.columns} if form.columns else {}
+    again = f". {advise_generating(task)}" if options.owner is None else ""
+    # A table may have both `y` and `Y`, and then the task spells them as it does.
+    both = [name for name in form.learned if form.columns and name in form.columns.names]
+    both += [
+        name for name in form.learned if plain(name) in inputs and name == options.label_column != _name_label(task)
+    ]
+    is_autoencoder = form.kind == "regression" and len({*both}) == len(inputs) > 1
+    if both and not is_autoencoder:
+        raise UsageError(
+            f"the column {both[0]} is an input of task {task.name}, so it cannot be the label: expected another "
+            f"{option('label_column')}, or a task without this input{again}"
+        )
+    for name in (*options.ignored, *filter(None, [options.client_column, options.person_column])):
+        if plain(name) in (*inputs, *map(plain, form.learned)):
+            raise UsageError(
+                f"task {task.name} uses the column {name}: remove it from the task's file, or name another column{again}"
+            )
+    for name in options.texts:
+        if not isinstance(inputs.get(plain(name)), Text):
+            raise UsageError(
+                f"--text-column {name} is for a new task: task {task.name} has no such column of text{again}"
+            )
+    for name in options.kept:
+        column = inputs.get(plain(name))
+        if column is None and plain(name) in map(plain, form.learned):
+            raise UsageError(f"--keep-column {name} names the label, which is never an input: expected another column")
+        if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
+            what = "the column to those" if column is None else "the year to its parts in the file"
+            raise UsageError(f"--keep-column {name} is for a new task: add {what} of task {task.name}{again}")
+
+
+def check_label_column(task: Task, table: Table, name: str) -> None:
+    """Refuse another label column in a table that has the one for which the task was generated."""
+    own = _name_label(task)
+    if task.task_origin is not None and columns_of(task) and table.find(own) not in (None, table.find(name)):
+        raise UsageError(
+            f"--label-column is {name}, but task {task.name} predicts the column {own}. {advise_generating(task)}"
+        )
+
+
+def compare_notation(task: Task, reading: Reading) -> list[str]:
+    """Return a warning for each option by which an import reads cells differently from predictions, which follow the task.
+
+    Raises:
+        UsageError: a text for gaps was a value when the task was generated, or may have been.
+    """
+    if (own := columns_of(task)) is None:
+        return []
+    words = [*task.labels, *(str(word) for one in own.columns if isinstance(one, Category) for word in one.values)]
+    for text in reading.missing if task.task_origin is not None else ():
+        if plain(text) not in map(plain, own.missing) and (is_number(text) or plain(text) in map(plain, words)):
+            raise UsageError(
+                f"--missing is {text}, which task {task.name} takes for a value, also in predictions: add it to `missing` in its "
+                f"`columns`. {advise_generating(task)}"
+            )
+    orders = {one.day_first for one in own.columns if isinstance(one, Date)} - {None, reading.day_first}
+    marks = {one.decimal for one in own.columns if isinstance(one, Number)} - {None, reading.decimal}
+    return [
+        f"Warning: {option(name)} applies only to these files. Predictions follow task {task.name}, which has the opposite. "
+        f"{advise_generating(task)}."
+        for name, given, others in (("date_order", reading.day_first, orders), ("decimal_mark", reading.decimal, marks))
+        if given is not None and others
+    ]
+
+
+def _name_label(task: Task) -> str:
+    return task.label_column if task.kind == "classification" else task.labels[0]

@@ -1,0 +1,379 @@
+"""Describe the tables of all sites from the sums of their tallies, and generate a task from the description."""
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Callable, Sequence
+from fractions import Fraction
+from typing import Final, get_args
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.common.text.answers import one_spelling
+from edgetrain.common.text.names import listed, plain
+from edgetrain.contracts import SAMPLE_WEIGHT, Description, SiteColumns, TallyQuestion
+from edgetrain.contracts.sites.descriptions import (
+    MAX_COLUMNS,
+    MAX_WORDS,
+    ColumnDescription,
+    ColumnKind,
+    ColumnQuestion,
+    DatePart,
+    SiteColumn,
+)
+from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
+from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
+from edgetrain.datasets.tables.number_notes import DEVIATIONS, EXPECTED_PART, FEWEST, TENFOLD
+from edgetrain.datasets.tables.survey import (
+    MAX_WHOLE,
+    Learned,
+    TableSurvey,
+    choose_encoding,
+    count_classes,
+    infer_classes,
+)
+from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.federated.sums.wide_sums import decode_digits
+from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Number
+from edgetrain.inputs.tables.dates import START, choose_zone, parse_zone
+from edgetrain.inputs.tables.labels import choose_label
+from edgetrain.inputs.tables.marks import WrittenMarks
+from edgetrain.inputs.tables.survey import ROUNDING, ColumnSurvey, Spread
+
+Tally = npt.NDArray[np.int64]
+#: Kinds of columns that have a mean, and those that get a histogram.
+MEASURED: Final = ("numbers", "codes", "dates")
+BINNED: Final = ("numbers", "dates")
+#: The edges of a histogram reach this many deviations from the mean. Its bins are round, and at least this fraction of one wide.
+REACH: Final = 2.5
+WIDTH: Final = 0.4
+#: The edges of a histogram of magnitudes, relative to a column's root mean square: two in each octave.
+MAGNITUDES: Final = tuple(2 ** (step / 2) for step in range(-30, 9))
+#: The smallest share of a column's numbers that counts as a group with its own scale.
+GROUP: Final = 0.02
+#: The same if only one bin is empty, as it is between the whole numbers 1 and 2.
+NEAR_GROUP: Final = 0.15
+#: Kind -> why such a column is not an input.
+UNUSED: Final = {
+    "other": "it has ids, free text, too many categories, a clock, or dates of only a few days; if it only looks like names or ids, "
+    "the owners can list it in describe_anyway; free text needs --text-column in `edgetrain tasks update` or `tasks new`",
+    "empty": "it is empty, or each site has too few values",
+    "mixed": "its kind or its unit differs between the sites",
+}
+
+
+def describe(
+    ask_columns: Callable[[], Sequence[SiteColumns]],
+    ask_tally: Callable[[TallyQuestion], Tally],
+    names: Sequence[str] = (),
+) -> Description:
+    """Ask the sites for their columns, then for counts and sums, and then for histograms around the means, if there are numbers.
+
+    `ask_tally` returns the sum of the tallies of the same sites. `names` are theirs, in the order of their columns.
+
+    Raises:
+        DataInvalid: the sites have no rows to describe or too many columns, or their answers contradict one another.
+    """
+    sites = ask_columns()
+    by_name = defaultdict[str, list[SiteColumn]](list)
+    for site in sites:
+        for name, column in {plain(column.name): column for column in site.columns}.items():
+            by_name[name].append(column)
+    if len(by_name) > MAX_COLUMNS:
+        raise DataInvalid(
+            f"the sites have {len(by_name):,} different columns: expected at most {MAX_COLUMNS}, with the same names"
+        )
+    columns = _trim_question([*map(_merge_column, by_name.values())])
+    questions = [ColumnQuestion(name=one.name, sums=one.kind in MEASURED, words=tuple(one.words)) for one in columns]
+    rows, parts = _ask_for_statistics(ask_tally, questions) if any(site.can_tally for site in sites) else (0, [])
+    if not rows:
+        raise DataInvalid("no site has enough rows to be described: expected at least as many as its min_group")
+    columns = [_with_counts(column, part) for column, part in zip(columns, parts, strict=True)]
+    binned = {at: edges for at, column in enumerate(columns) if (edges := _choose_bin_edges(column))}
+    notes = [note for column in columns for note in _warn_of_disjoint_values(column, sites, names)]
+    if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
+        notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
+    if binned:
+        questions = [ColumnQuestion(name=columns[at].name, edges=edges) for at, edges in binned.items()]
+        scales = _scale_questions([columns[at] for at in binned], questions) if len(sites) > 1 else []
+        again, parts = _ask_for_statistics(ask_tally, [*questions, *scales])
+        if again != rows:
+            raise DataInvalid(
+                f"the sites first had {rows:,} rows, and then {again:,}: describe them again when their data do not change"
+            )
+        for (at, edges), (*_, bins) in zip(binned.items(), parts[: len(binned)], strict=True):
+            columns[at] = columns[at].model_copy(update={"edges": edges, "bins": tuple(bins.tolist())})
+        for question, (*_, bins) in zip(scales, parts[len(binned) :], strict=True):
+            notes += _two_scales(question, bins)
+    return Description(
+        sites=len(sites),
+        rows=rows,
+        min_group=max((site.min_group for site in sites), default=1),
+        has_header=any(site.has_header for site in sites),
+        columns=columns,
+        notes=notes,
+    )
+
+
+def propose_task_source(
+    description: Description, label_column: str | None, learn: Learned | None, model: str | None = None
+) -> tuple[str, list[str]]:
+    """Return the source of a task for the sites' tables, and the reasons for its settings. `learn` says what the labels are.
+
+    Raises:
+        UsageError: the label column is missing, ambiguous or useless, or there is no input.
+    """
+    columns = [column for column in description.columns if plain(column.name) != SAMPLE_WEIGHT]
+    label, why_column = _label(description, columns, label_column)
+    classes, why = _classes(label, learn)
+    proposals = {column.name: _proposal(column, description.sites) for column in columns if column is not label}
+    left_out = dict[str, str]()
+    encoding = choose_encoding(label.name, proposals, left_out, ())
+    counts = count_classes(classes, label.words) if classes else ()
+    survey = TableSurvey(
+        label.name,
+        why_column,
+        classes,
+        why,
+        _spread(label),
+        encoding,
+        left_out,
+        label.values,
+        description.sites,
+        counts,
+        tuple(column.name for column in columns if column.values and column.name in left_out),
+    )
+    reasons = explain_settings(survey, can_learn=True, can_keep=False)
+    reasons += [f"{sentence}." for sentence in stray_classes(label.words if classes else {})]
+    if classes and description.min_group > 1:
+        reasons.append(
+            f"A class with fewer than {description.min_group:,} rows at each site may be missing. Add it to `labels`, because sites skip "
+            "the rows of other classes."
+        )
+    return task_source(
+        survey, is_weighted=len(columns) < len(description.columns), has_trees=chooses_trees(model)
+    ), reasons
+
+
+# --- the description ----------------------------------------------------------------------------------------------
+
+
+def _merge_column(own: Sequence[SiteColumn]) -> ColumnDescription:
+    """Return a column as the sites name it, with the words of all of them, and without counts."""
+    telling = [column for column in own if column.kind not in ("empty", "other")]
+    words = {plain(word): word for column in reversed(telling) for word in column.words}
+    kind = _kind({column.kind for column in own}, len(words))
+    units = {column.unit for column in telling}
+    kind = "mixed" if len(units) > 1 else kind
+    decimal, thousands = WrittenMarks(
+        {column.decimal for column in telling if column.decimal},
+        {column.thousands for column in telling if column.thousands},
+        has_semicolons=True,  # a site names a decimal point only then
+    ).common
+    return ColumnDescription(
+        name=own[0].name,
+        kind=kind,
+        sites=len(own),
+        values=0,
+        gaps=0,
+        words={words[key]: 0 for key in sorted(words)} if kind in ("words", "codes") else {},
+        unit=units.pop() if len(units) == 1 else "",
+        parts=[part for part in get_args(DatePart) if any(part in column.parts for column in telling)],
+        day_first=any(column.day_first for column in telling),
+        month_first=any(column.day_first is False for column in telling) or None,
+        zone=_common_zone({column.zone for column in telling}),
+        decimal=decimal,
+        thousands=thousands,
+    )
+
+
+def _common_zone(zones: set[str | None]) -> str | None:
+    """Return the zone that an import would choose for the times of sites with these zones."""
+    if not zones or None in zones:
+        return None
+    return choose_zone(offset for offset in map(parse_zone, zones) if offset is not None)
+
+
+def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
+    """Return the kind of a column that has these kinds at the sites, and this many words or codes."""
+    telling = kinds - {"empty", "other"}
+    if not telling:
+        return "other" if "other" in kinds else "empty"
+    if telling <= {"codes", "numbers"}:
+        return "codes" if telling == {"codes"} and 0 < words <= MAX_WHOLE else "numbers"
+    if telling <= {"codes", "words"}:
+        return "words" if 0 < words <= MAX_WORDS else "other"
+    return "dates" if telling == {"dates"} else "mixed"
+
+
+def _trim_question(columns: list[ColumnDescription]) -> list[ColumnDescription]:
+    """Give up the words of the columns with the most, until the question fits into a tally."""
+    room = limits.TALLY_NUMBERS - 1 - len(columns) * sum(ColumnQuestion(name="any", sums=True).sizes)
+    for at in sorted(range(len(columns)), key=lambda at: len(columns[at].words)):
+        room -= len(columns[at].words)
+        if room < 0:
+            columns[at] = columns[at].model_copy(
+                update={"kind": "numbers" if columns[at].kind == "codes" else "other", "words": {}}
+            )
+    return columns
+
+
+def _ask_for_statistics(
+    ask_tally: Callable[[TallyQuestion], Tally], columns: Sequence[ColumnQuestion]
+) -> tuple[int, list[list[Tally]]]:
+    """Return the rows of all sites, and each column's counts, sums, words and bins."""
+    question = TallyQuestion(columns=columns)
+    tally = ask_tally(question)
+    if tally.shape != (question.size,):
+        raise DataInvalid(f"the sites' tally has the shape {list(tally.shape)}: expected {question.size} numbers")
+    pieces = iter(np.split(tally[1:], np.cumsum([size for column in columns for size in column.sizes], dtype=np.int64)))
+    rows, parts = int(tally[0]), [[next(pieces) for _ in column.sizes] for column in columns]
+    if rows < 0 or any(
+        ((part < 0) | (part > rows)).any() for counts, _, words, bins in parts for part in (counts, words, bins)
+    ):
+        raise DataInvalid(
+            "the sum of the sites' tallies has impossible counts: expected each from 0 to the number of rows"
+        )
+    return rows, parts
+
+
+def _with_counts(column: ColumnDescription, part: Sequence[Tally]) -> ColumnDescription:
+    (values, gaps, numbers), sums, words = part[0].tolist(), decode_digits(part[1]), part[2].tolist()
+    spelling, counted = one_spelling(column.words), Counter[str]()
+    for word, count in zip(column.words, words, strict=True):
+        counted[spelling[word]] += count
+    known = {"values": values, "gaps": gaps, "words": dict(counted.most_common())}
+    if sums and numbers:
+        mean, square = (total / numbers for total in sums)
+        known |= {"numbers": numbers, "mean": float(mean), "deviation": math.sqrt(max(square - mean**2, Fraction(0)))}
+    return column.model_copy(update=known)
+
+
+def _choose_bin_edges(column: ColumnDescription) -> tuple[float, ...]:
+    """Return round edges around the mean; none if the column gets no histogram."""
+    if (
+        column.kind not in BINNED
+        or column.mean is None
+        or not column.deviation
+        or column.deviation**2 <= ROUNDING * column.mean**2
+    ):
+        return ()
+    power = Fraction(10) ** math.floor(math.log10(WIDTH * column.deviation))
+    step = next(factor * power for factor in (1, 2, 5, 10, 20) if factor * power >= WIDTH * column.deviation)
+    low, high = (round((column.mean + side * REACH * column.deviation) / step) for side in (-1, 1))
+    return tuple(float(at * step) for at in range(low, high + 1))
+
+
+def _warn_of_disjoint_values(
+    column: ColumnDescription, sites: Sequence[SiteColumns], names: Sequence[str]
+) -> list[str]:
+    """Return a sentence if the sites' frequent words or codes of a column have nothing in common."""
+    names = names or [f"site {number + 1}" for number in range(len(sites))]
+    words = {
+        name: [*map(plain, own.words)]
+        for name, site in zip(names, sites, strict=True)
+        for own in site.columns
+        if plain(own.name) == plain(column.name) and column.kind in ("words", "codes")
+    }
+    spelling = one_spelling(word for own in words.values() for word in own)
+    return describe_disjoint_values(
+        column.name, {name: {spelling[word] for word in own} for name, own in words.items()}, "Sites"
+    )
+
+
+def _scale_questions(columns: Sequence[ColumnDescription], others: Sequence[ColumnQuestion]) -> list[ColumnQuestion]:
+    """Return the questions for histograms of magnitudes, as many as a tally has room for. Masks hide each site's own scale."""
+    questions = [
+        ColumnQuestion(name=column.name, edges=[size * edge for edge in MAGNITUDES])
+        for column in columns
+        if column.kind == "numbers" and (size := math.hypot(column.mean or 0, column.deviation or 0))
+    ][: MAX_COLUMNS - len(others)]
+    room = limits.TALLY_NUMBERS - TallyQuestion(columns=others).size
+    return questions[: room // sum(questions[0].sizes)] if questions else []
+
+
+def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
+    """Return a sentence if empty bins divide a column's positive numbers into two narrow groups, at least about tenfold apart."""
+    counts = bins[1:]  # each from its edge on
+    below, total = counts.cumsum(), int(counts.sum())
+    for lower, empty in Counter(below[counts == 0].tolist()).items():
+        if min(lower, total - lower) >= max(FEWEST, (GROUP if empty > 1 else NEAR_GROUP) * total):
+            ranks = np.linspace((0, lower), (lower, total), 5)[1:-1]  # of both groups' quartiles
+            first, (low, high), third = np.array(question.edges)[np.searchsorted(below, ranks)]
+            if high / low >= max(TENFOLD, (third / first).max() ** (DEVIATIONS * EXPECTED_PART)):
+                middle = math.sqrt(MAGNITUDES[1] / MAGNITUDES[0])
+                return [
+                    f"The scale of {question.name} may differ between sites, so check its unit: {lower:,} values are near "
+                    f"{float(f'{low * middle:.2g}'):g}, and {total - lower:,} near {float(f'{high * middle:.2g}'):g}"
+                ]
+    return []
+
+
+# --- the task -----------------------------------------------------------------------------------------------------
+
+
+def _label(
+    description: Description, columns: Sequence[ColumnDescription], name: str | None
+) -> tuple[ColumnDescription, str]:
+    """Return the label column, and the reason if the user has not named it."""
+    names, why = [column.name for column in columns], ""
+    if name is None:
+        at, why = choose_label(
+            "the sites' tables", names, lambda at: description.has_header and columns[at].kind == "words"
+        )
+        name = names[at]
+    label = next((column for column in columns if plain(column.name) == plain(name)), None)
+    if label is None:
+        raise UsageError(f"the sites have no column {name}: expected --label-column with one of {listed(names)}")
+    lack = _lack(label, description.sites) or ("it has dates" if label.kind == "dates" else None)
+    if lack is not None:
+        raise UsageError(
+            f"the column {label.name} cannot be learned, because {lack}: expected another with --label-column"
+        )
+    return label, why
+
+
+def _classes(label: ColumnDescription, learn: Learned | None) -> tuple[tuple[str, ...], str]:
+    """Return the classes, or none for numbers, and the reason, by the rules of an import."""
+    if label.kind != "numbers":
+        survey = ColumnSurvey(label.name, values=label.values, numbers=_spread(label), word=f"{label.name} has words")
+        survey.numbers.count = label.values if label.kind == "codes" else 0
+        survey.texts = {plain(word): word for word in label.words}
+        return infer_classes(survey, set(), learn)
+    why = f"it has fractions, more than {MAX_WHOLE} different whole numbers, or no frequent one"
+    if learn == "classes":
+        raise UsageError(
+            f"the sites name no classes of {label.name}, because {why}: expected --learn numbers, or another --label-column"
+        )
+    return (), f"--learn {learn}" if learn else why
+
+
+def _lack(column: ColumnDescription, sites: int) -> str | None:
+    """Return why a task cannot use a column, or None."""
+    if column.sites < sites:
+        return f"only {column.sites} of {sites} sites have it"
+    return UNUSED.get(column.kind if column.values and (column.numbers or column.kind not in MEASURED) else "empty")
+
+
+def _proposal(column: ColumnDescription, sites: int) -> Column | str:
+    """Return a column's encoding, or why it is left out."""
+    if (lack := _lack(column, sites)) is not None:
+        return lack
+    if column.kind == "words":
+        return Category(column.name, sorted(column.words, key=plain), column.gaps > 0)
+    spread = _spread(column)
+    if column.kind != "dates":
+        return Number(column.name, *spread.scale, column.gaps > 0, column.unit, column.decimal, column.thousands)
+    spread.mean -= START.year
+    mean, deviation = spread.scale if TREND in column.parts else (0.0, 1.0)
+    day_first = None if column.day_first == bool(column.month_first) else column.day_first
+    return (
+        Date(column.name, [*column.parts], mean, deviation, day_first, column.gaps > 0, column.zone)
+        if column.parts
+        else UNUSED["other"]
+    )
+
+
+def _spread(column: ColumnDescription) -> Spread:
+    return Spread(column.numbers, column.mean or 0.0, column.numbers * (column.deviation or 0.0) ** 2)

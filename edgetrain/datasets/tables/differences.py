@@ -1,0 +1,181 @@
+"""Report signs that clients write the same thing differently: in other words, in other units, or with a typo."""
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby, pairwise
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
+from edgetrain.datasets.sources import ClientPart
+from edgetrain.datasets.tables.number_notes import FEWEST, ClientNumbers, note_numbers
+from edgetrain.inputs.tables.columns import Category, Columns, Number
+from edgetrain.tasks.base import Task
+
+#: Whole numbers from 0 to this one may be codes of categories.
+MAX_CODE: Final = 9
+#: More groups of clients with their own words, none of them a majority, have their own things, such as streets.
+MAX_SPELLINGS: Final = 3
+#: Columns that are reported, each in a sentence.
+MAX_REPORTED: Final = 10
+#: Clients that are compared. Among more, some would differ by chance.
+MAX_COMPARED: Final = 1_000
+
+
+def stray_classes(counts: Mapping[str, int]) -> list[str]:
+    """Return a sentence about the classes with a single example, unless all classes are small."""
+    strays = [repr(name) for name, count in counts.items() if count == 1]
+    if not strays or max(counts.values()) < FEWEST:
+        return []
+    return [f"Classes with only one example, which may be typos: {listed(strays)}"]
+
+
+def describe_disjoint_values(
+    column: str, values: Mapping[str, Collection[str]], owners: str = "Clients", *, is_label: bool = False
+) -> list[str]:
+    """Return a sentence if the owners, given with their values of a column, fall into groups that have no value in common.
+
+    A single value at each owner is a property of that owner, such as a patient's sex, unless it abbreviates another.
+    """
+    groups: list[tuple[list[str], set[str]]] = []
+    for owner, own in values.items():
+        linked = [group for group in groups if not group[1].isdisjoint(own)]
+        groups = [group for group in groups if group[1].isdisjoint(own)]
+        if own:
+            names, words = linked[0] if linked else ([], set[str]())
+            for other_names, other_words in linked[1:]:
+                names += other_names
+                words |= other_words
+            names.append(owner)
+            words.update(own)
+            groups.append((names, words))
+    sizes = [len(names) for names, _ in groups]
+    if len(groups) <= 1 or (len(groups) > MAX_SPELLINGS and 2 * max(sizes) <= sum(sizes)):
+        return []
+    varying = [len(names) for names, words in groups if len(words) > 1]
+    is_suspect = len(varying) > 1 or (bool(varying) and (is_label or varying[0] > MAX_SPELLINGS))
+    if not is_suspect and not _has_abbreviation([words for _, words in groups]):
+        return []
+    return [f"{owners} share no value of {column}, so check that they write it alike: {_describe_groups(groups)}"]
+
+
+def _has_abbreviation(groups: Sequence[Collection[str]]) -> bool:
+    """Return whether one group has a word such as `F`, and another one such as `female`."""
+    words = sorted((word.casefold().rstrip("."), at) for at, group in enumerate(groups) for word in group)
+    return any(
+        at != other and long.isalpha() and long.startswith(short) for (short, at), (long, other) in pairwise(words)
+    )
+
+
+def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -> list[str]:
+    """Return a sentence if clients have one of two lists of values, and frequent values replace each other: 0, 1 and 1, 2."""
+    groups, rows = defaultdict[frozenset[str], list[str]](list), Counter[str]()
+    for client, own in counts.items():
+        groups[frozenset(own)].append(client)
+        rows.update(own)
+    match [*groups]:
+        case [first, second] if first & second and len(first - second) == len(second - first):
+            if all(rows[word] >= FEWEST for word in first ^ second):
+                shown = _describe_groups([(names, words) for words, names in groups.items()])
+                return [f"Clients have different values of {column}, so check that they write it alike: {shown}"]
+    return []
+
+
+def _describe_groups(groups: Sequence[tuple[list[str], Collection[str]]]) -> str:
+    shown = [f"{listed(sorted(words))} at {listed(names)}" for names, words in groups[:MAX_SPELLINGS]]
+    if len(groups) > MAX_SPELLINGS:
+        return "; ".join([*shown, "..."])
+    return "; ".join(shown)
+
+
+class Differences:
+    """Looks at each client's examples. `columns` describe the inputs, and `learned` name the labels' columns.
+
+    Clients are compared only if they `are_owners`, and not parts of a random division.
+    """
+
+    def __init__(self, task: Task, columns: Columns | None, learned: Sequence[str], *, are_owners: bool) -> None:
+        self._task, self._columns, self._learned, self._are_owners = task, columns, learned, are_owners
+        self._counts = Counter[str]()
+        self._words: dict[str, dict[str, Mapping[str, int]]] = {}
+        self._without_codes = set[str]()
+        self._numbers = defaultdict[str, ClientNumbers](ClientNumbers)
+        self._places = [] if columns is None else [*_find_places(columns)]
+
+    def watch(self, parts: Iterable[ClientPart]) -> Iterator[ClientPart]:
+        """Yield the parts, and look at them. Those of a client follow each other."""
+        for number, (client, group) in enumerate(groupby(parts, key=lambda part: part.client)):
+            own, is_compared = [*group], self._are_owners and self._columns is not None and number < MAX_COMPARED
+            x = np.concatenate([part.x[:] for part in own]) if is_compared else None
+            self._add(client, x, np.concatenate([part.y for part in own]))
+            yield from own
+
+    def _add(self, client: str, x: Array | None, y: Array) -> None:
+        """Count a client's classes, and with `x` keep what is needed to compare it."""
+        if self._task.kind == "classification" and y.ndim == 1:
+            counts = {self._task.labels[int(number)]: count for number, count in sorted(Counter(y.tolist()).items())}
+            self._counts.update(counts)
+            if x is not None:
+                self._add_words(self._learned[0], client, counts)
+        if x is None:
+            return
+        if self._task.kind == "regression":
+            for name, values in zip(self._learned, y.reshape(len(y), -1).T, strict=False):
+                self._numbers[name].add(client, values)
+        rows = x.reshape(len(x), -1)
+        for column, place in self._places:
+            inputs = rows[:, place]
+            if isinstance(column, Category):
+                totals = inputs.sum(0)
+                words = {str(column.values[at]): int(totals[at]) for at in np.flatnonzero(totals).tolist()}
+                self._add_words(column.name, client, words)
+            else:  # gaps have become the mean
+                values = inputs[:, 0] if column.mean is None else inputs[inputs != np.float32(column.mean)]
+                self._numbers[column.name].add(client, values)
+                is_code = not column.gaps and column.mean in range(MAX_CODE + 1)  # the mean may be a value too
+                self._add_codes(column.name, client, inputs[:, 0] if is_code else values)
+
+    def sentences(self) -> list[str]:
+        """Return what the user should check before training."""
+        found = {
+            name: describe_disjoint_values(name, counts, is_label=name in self._learned)
+            or _note_replaced_value(name, counts)
+            for name, counts in self._words.items()
+        }
+        found |= {name: sentences for name, sentences in note_numbers(self._numbers).items() if sentences}
+        names = [name for name, sentences in found.items() if sentences]
+        further = names[MAX_REPORTED:]
+        reported = [
+            *stray_classes(self._counts),
+            *(sentence for name in names[:MAX_REPORTED] for sentence in found[name]),
+        ]
+        if further:
+            reported.append(f"Further columns that differ between clients: {len(further):,} ({listed(further)})")
+        return reported
+
+    def _add_words(self, column: str, client: str, counts: Mapping[str, int]) -> None:
+        if sum(counts.values()) >= max(FEWEST, 2 * len(counts)):  # otherwise chance decides which values it has
+            self._words.setdefault(column, {})[client] = counts
+
+    def _add_codes(self, column: str, client: str, values: Array) -> None:
+        """Compare a column's numbers as words too, until a client has one that is no code."""
+        if column in self._without_codes:
+            return
+        codes, counts = (part.tolist() for part in np.unique(values, return_counts=True))
+        if all(code in range(MAX_CODE + 1) for code in codes):
+            self._add_words(column, client, {str(int(code)): count for code, count in zip(codes, counts, strict=True)})
+        else:
+            self._without_codes.add(column)
+            self._words.pop(column, None)
+
+
+def _find_places(columns: Columns) -> Iterator[tuple[Number | Category, slice]]:
+    """Yield each column of numbers or words with its place among the inputs."""
+    begin = 0
+    for column in columns.columns:
+        end = begin + len(column.scales)
+        if isinstance(column, Number | Category):
+            yield column, slice(begin, end)
+        begin = end + column.gaps

@@ -1,0 +1,164 @@
+"""The tables of an import, in files or in DataFrames, with what the user says about them."""
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from copy import copy
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.arrays.client_files import WITHOUT_EXAMPLES, ClientFolder
+from edgetrain.datasets.owners import client_ids
+from edgetrain.datasets.tables.frames import convert_to_table
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.headers import NoTable, choose_sheet
+from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.sheets import read_sheets
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.table import Table
+
+
+@dataclass(frozen=True)
+class TableOptions:
+    """How tables are read, and what their columns are. Rows go to the clients of `client_column`, or are divided among `clients`.
+
+    The division is even, or by Dirichlet's `alpha`. With an `owner`, all tables below a folder are this client's, and `person_column` may
+    say whose each row is.
+    """
+
+    reading: Reading = field(default_factory=Reading)
+    label_column: str | None = None
+    client_column: str | None = None
+    clients: int | None = None
+    alpha: float | None = None
+    ignored: tuple[str, ...] = ()
+    kept: tuple[str, ...] = ()
+    owner: str | None = None
+    person_column: str | None = None
+    texts: tuple[str, ...] = ()
+
+
+class Tables:
+    """Tables by the name of their client: the files of a folder, one file, or DataFrames."""
+
+    def __init__(self, given: Path | ClientFolder | Mapping[str, Any], options: TableOptions) -> None:
+        """List them.
+
+        Raises:
+            DataFileInvalid: see `ClientFolder`.
+        """
+        self.options = options
+        self._last: tuple[Path, Reading, Table] | None = None
+        given = ClientFolder(given, ENDINGS, options.owner) if isinstance(given, Path) else given
+        self._folder = given if isinstance(given, ClientFolder) else None
+        frames = {} if isinstance(given, ClientFolder) else given
+        ids, self._names = client_ids(frames), [*frames]
+        self._frames = {ids[name]: frames[name] for name in sorted(frames, key=ids.__getitem__)}
+
+    def __len__(self) -> int:
+        """Return the number of clients that the tables are named after."""
+        return len(self._frames if self._folder is None else {*self._folder.clients.values()})
+
+    def view_as_logs(self) -> "Tables":
+        """Return the same tables as logs, whose last lines may be cut off."""
+        logs = copy(self)
+        logs.options = replace(self.options, reading=replace(self.options.reading, is_log=True))
+        return logs
+
+    def hashes(self) -> Mapping[str, str]:
+        """Return the SHA-256 of each table."""
+        if self._folder is not None:
+            return self._folder.hashes
+        return {client: _digest(convert_to_table(client, frame)) for client, frame in self._frames.items()}
+
+    def remarks(self) -> Remarks:
+        """Return new remarks, which name the files that are left out."""
+        are_clients = (self.options.client_column, self.options.clients) == (None, None)
+        remarks = Remarks() if self._folder is None else self._folder.remarks(are_clients=are_clients)
+        client_ids(self._names if are_clients else (), remarks)
+        return remarks
+
+    def read(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
+        """Yield the tables that have rows, with their clients. With a `person_column`, only rows that name a person count.
+
+        Raises:
+            DataFileInvalid: a file cannot be read.
+        """
+        options, files = self.options, {} if self._folder is None else self._folder.files
+        roles = options.label_column, options.client_column, options.person_column
+        named = [name for name in (*roles, *options.ignored, *options.kept, *options.texts) if name]
+        reading = replace(reading, names=(*reading.names, *named))
+        has_others = any(path.suffix.lower() != ".txt" for path in files.values())
+        for client in (*files, *self._frames):
+            if client in self._frames:
+                table = reading.apply(convert_to_table(client, self._frames[client]))
+            elif _is_prose(files[client], reading, has_others=has_others):
+                remarks.name("Skipped, because they are not tables", files[client].name)
+                continue
+            else:
+                table = self._file(files[client], reading)
+            if len(table) and options.person_column is not None:
+                table = with_persons(table, options.person_column)
+                if not len(table):
+                    remarks.name(WITHOUT_PERSON, table.name)
+                    continue
+            if len(table):
+                yield client if self._folder is None else self._folder.clients[client], table
+            else:
+                remarks.name(WITHOUT_EXAMPLES, table.name)
+
+    def find_origin(self, table: Table) -> str:
+        """Return the file or folder at the top to which the table that was read last belongs."""
+        return table.name if self._folder is None or self._last is None else self._folder.origins[self._last[0]]
+
+    @property
+    def last_file(self) -> Path | None:
+        """The file of the table that was read last."""
+        return None if self._last is None else self._last[0]
+
+    def forget(self) -> None:
+        """Free the memory of the table that was read last."""
+        self._last = None
+
+    def _file(self, path: Path, reading: Reading) -> Table:
+        """Read a file, unless it was the last one: an import looks at its first table beforehand."""
+        if self._last is None or self._last[:2] != (path, reading):
+            self._last = None  # its memory
+            self._last = path, reading, read_table(path, reading)
+        return replace(self._last[2], notes=[*self._last[2].notes])
+
+    def places(self, table: Table) -> tuple[int | None, list[int], list[int]]:
+        """Return the positions of the clients' column, of the ignored ones with the persons', and of those that are wanted as inputs.
+
+        Raises:
+            DataFileInvalid: one is missing.
+        """
+        options = self.options
+        client = (
+            None if options.client_column is None else table.place(options.client_column, "one for --client-column")
+        )
+        ignored = [table.place(name, f"one for {option('ignore_column')}") for name in options.ignored]
+        if options.person_column is not None:
+            ignored.append(table.place(options.person_column, f"one for {option('person_column')}"))
+        return client, ignored, [table.place(name, "one for --keep-column") for name in options.kept]
+
+
+def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
+    """Return whether a file is a README.txt, or text without rows of several numbers next to files of another kind."""
+    if path.suffix.lower() != ".txt" or not (has_others or path.stem.lower() == "readme"):
+        return False
+    try:
+        _, top, _ = choose_sheet(str(path), read_sheets(path, reading.encoding, ()), reading.names)
+    except NoTable:
+        return True
+    return 2 * sum(len(cells) > 1 and any(map(is_number, cells)) for _, cells in top) < len(top)
+
+
+def _digest(table: Table) -> str:
+    total = hashlib.sha256(repr(table.names).encode())
+    for cells in table.columns:
+        total.update(repr(cells.tolist()).encode() if cells.dtype == object else cells.tobytes())
+    return total.hexdigest()

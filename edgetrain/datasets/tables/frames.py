@@ -1,0 +1,119 @@
+"""Convert pandas' tables and other sequences to arrays. pandas itself is not imported: a caller with a DataFrame has it."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.positions import name_by_position
+from edgetrain.inputs.tables.table import Table, table_of_frame
+
+
+def is_frame(value: object) -> bool:
+    """Return whether the value is a DataFrame."""
+    return hasattr(value, "columns") and hasattr(value, "iloc")
+
+
+def is_named(value: object) -> bool:
+    """Return whether the value is a DataFrame or a dict."""
+    return is_frame(value) or isinstance(value, Mapping)
+
+
+def list_column_names(named: Any) -> list[str]:
+    """Return the names of a DataFrame's columns, or a dict's keys."""
+    return [*map(str, named.columns if is_frame(named) else named)]
+
+
+def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> Table:
+    """Return a DataFrame, or a dict of columns, as a table. `missing` are further texts for gaps.
+
+    Raises:
+        DataFileInvalid: the dict's entries are not columns of one length.
+    """
+    if is_frame(named):
+        table = table_of_frame(where, named)
+    else:
+        arrays = [convert_to_array(f"{where}: {name}", values) for name, values in named.items()]
+        rows = arrays[0].size if arrays else 0
+        for name, array in zip(named, arrays, strict=True):
+            if array.shape not in ((rows,), (rows, 1)):
+                raise DataFileInvalid(
+                    f"{where}: {name} has the shape {list(array.shape)}: expected columns of one length, with a value for each row"
+                )
+        columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
+        table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
+    return replace(table, missing={text.lower() for text in missing})
+
+
+def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:
+    """Return a column's cells: floats, or Python's own values. `array` is what NumPy has made of the `values`."""
+    if array.dtype.kind == "M":
+        array = array.astype("datetime64[us]")  # finer ones would become numbers
+    elif array.dtype.kind == "U" and isinstance(values, list | tuple):
+        array = np.array(values, object)  # the numbers among them have become text
+    return array.ravel().astype(np.float64 if array.dtype.kind in "fiu" else object)
+
+
+def join_columns(where: str, part: Sequence[Any], label: str) -> Any:
+    """Return `(x, y)` or `(x, y, sample_weight)` as a DataFrame or a dict of columns, in which `y` is the column `label`.
+
+    Raises:
+        DataFileInvalid: they are not rows with one label each.
+    """
+    x, *others = part
+    if not is_named(x):
+        if (x := convert_to_array(f"{where}: x", x)).ndim != 2:
+            raise DataFileInvalid(f"{where}: x has the shape {list(x.shape)}: trees expect [rows, columns]")
+        x = name_by_position(x.T)
+    rows, added = len(x if is_frame(x) else next(iter(x.values()), ())), {}
+    for name, values in zip((label, SAMPLE_WEIGHT), others, strict=False):
+        if name in list_column_names(x):
+            raise DataFileInvalid(f"{where}: x has the column {name!r}, too: expected it only next to x")
+        if (column := convert_labels(where, values)).shape not in ((rows,), (rows, 1)):
+            raise DataFileInvalid(f"{where}: {name} has the shape {list(column.shape)}: trees expect [{rows}]")
+        added[name] = column.ravel()
+    return x.assign(**added) if is_frame(x) else {**x, **added}
+
+
+def split_frame(where: str, frame: Any, label_column: str | Sequence[str]) -> tuple[Any, Any]:
+    """Return a table's inputs and labels.
+
+    Raises:
+        DataFileInvalid: it lacks a label column.
+    """
+    wanted = [label_column] if isinstance(label_column, str) else list(label_column)
+    missing = [name for name in wanted if name not in frame.columns]
+    if missing:
+        raise DataFileInvalid(
+            f"{where} has no column {missing[0]!r}: expected label_column= with one of {listed([*map(str, frame.columns)])}"
+        )
+    return frame.drop(columns=wanted), frame[wanted[0] if isinstance(label_column, str) else wanted]
+
+
+def convert_to_array(where: str, values: Any) -> npt.NDArray[Any]:
+    """Return the values as an array.
+
+    Raises:
+        DataFileInvalid: its rows have different lengths.
+    """
+    try:
+        return np.asarray(values.toarray() if hasattr(values, "toarray") else values)
+    except ValueError as error:
+        raise DataFileInvalid(f"{where} is not an array: expected rows of the same shape") from error
+
+
+def convert_labels(where: str, values: Any) -> npt.NDArray[Any]:
+    """Return labels as an array.
+
+    Raises:
+        DataFileInvalid: one is missing.
+    """
+    if hasattr(values, "isna") and np.asarray(values.isna()).any():
+        raise DataFileInvalid(f"{where}: a label is missing: expected one in every row")
+    labels = convert_to_array(f"{where}: y", values)
+    return convert_to_array(f"{where}: y", labels.tolist()) if labels.dtype == object else labels

@@ -1,0 +1,84 @@
+"""Generate a task for tables: from their rows, from the network of the same name, or from public values alone."""
+
+from functools import partial
+
+from edgetrain.common.options import flag
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.options import DataOptions, Learned
+from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
+from edgetrain.datasets.public_values import parse_public_values
+from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
+from edgetrain.datasets.tables.with_trees import propose_from_network
+from edgetrain.errors import UsageError
+from edgetrain.tasks.base import Task
+
+
+def propose_task(request: TaskRequest) -> Proposal:
+    """Return a network or trees for tables."""
+    options, has_trees = request.options, chooses_trees(request.model)
+    if request.folder is None:
+        return Proposal(source_from_bounds(options, request.model))
+    if has_trees and (derived := propose_from_network(request.file, options.label_column, request.say)) is not None:
+        network, source = derived
+        return Proposal(source, basis=f"with the columns and labels of {network}")
+    public = parse_public_values(options)
+    _check_options(options, public)
+    tables = request.folder.tables
+    if public is None:
+        survey = survey_tables(tables, None if options.learn is None else Learned(options.learn).value)
+        refine = None
+    else:
+        survey = describe_tables(tables, public)
+        refine = partial(_add_statistics, request, survey, public)
+    tables.forget()
+    reasons = explain_settings(survey, can_learn=True, can_keep=True)
+    if survey.is_log:
+        reasons.append(
+            "The rows look like a log, and this task sees each of them alone. To learn from how the values change, give another "
+            "task name and --window, such as --window 2s."
+        )
+    return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
+
+
+def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
+    """Return the source of a task with the options' `label_column`, `classes`, `bounds`, `categories`, `text_column` and `missing`.
+
+    Raises:
+        UsageError: a value is invalid, or they do not describe the labels and at least one input.
+    """
+    public, label = parse_public_values(options), options.label_column
+    if public is None or not isinstance(label, str) or not label.strip():
+        raise UsageError(
+            "a task for tables needs --label-column, and --bounds or --categories for each input, as in --label-column outcome "
+            "--classes no,yes --bounds age=18:90, or --classes and --text-column; one for images needs --images"
+        )
+    missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
+    survey = derive_survey(public, label.strip(), missing=missing)
+    return task_source(
+        survey, TaskOrigin(kind="public", given=public.checksum), for_noise=True, has_trees=chooses_trees(model)
+    )
+
+
+def _check_options(options: DataOptions, public: PublicValues | None) -> None:
+    """Refuse options for a new task from tables that would have no effect."""
+    if public is None and options.classes is not None:
+        raise UsageError(
+            "--classes is for a task with public values: expected --bounds or --categories for its columns, too"
+        )
+    for name in ("learn", "keep_column", "date_order") if public is not None else ():
+        if getattr(options, name) is not None:
+            raise UsageError(
+                f"{flag(name)} cannot be combined with --bounds and --categories, which say what each column is"
+            )
+
+
+def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicValues, first: Task) -> Proposal:
+    """Return the final proposal for a task whose `first` version is scaled by its bounds."""
+    rows = TableSource(first, open_named_tables(request.options), choose_hold_out(request.options, request.seed))
+    scaled, origin, how = with_statistics(survey, public, rows)
+    reasons = [*explain_settings(survey, can_learn=False, can_keep=False), how]
+    return Proposal(task_source(scaled, origin, has_trees=first.learner is not None), reasons)

@@ -1,0 +1,223 @@
+"""Define a task for tables without taking a value from their rows: from public bounds and categories, and statistics with noise."""
+
+import hashlib
+import secrets
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import DEFAULT_DELTA, SAMPLE_WEIGHT, TaskOrigin
+from edgetrain.datasets.sources import ClientPart
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.survey import TableSurvey
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise
+from edgetrain.federated.privacy.noisy_means import compute_mean_noise, compute_noisy_means
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
+from edgetrain.inputs.tables.labels import USUAL, label_remedy
+from edgetrain.inputs.tables.survey import Spread
+from edgetrain.inputs.tables.table import Table
+
+#: The epsilon of the statistics, unless the user gives one. It is spent only if a mean's noise is at most this share of its range.
+EPSILON: Final = 0.5
+USEFUL: Final = 0.05
+#: Mean and variance of numbers that are spread evenly from 0 to 1, which is what bounds alone suggest.
+MIDDLE, EVEN = 0.5, 1 / 12
+#: The examples of a client that the weight decay assumes.
+ROWS: Final = 20
+OPTIONS: Final[Mapping[type[Column], str]] = {Number: "--bounds", Category: "--categories", Text: "--text-column"}
+
+
+@dataclass(frozen=True)
+class Bounds:
+    """The usual range of a column. Statistics count a number outside of it as the nearer bound; the model gets it as it is."""
+
+    low: float
+    high: float
+    unit: str = ""
+
+    def spread(self, mean: float = MIDDLE, variance: float = EVEN) -> Spread:
+        """Return the spread of numbers that have this mean and variance, if the range is taken as 0 to 1."""
+        width = self.high - self.low
+        return Spread(1, self.low + width * mean, width**2 * variance)
+
+
+@dataclass(frozen=True)
+class PublicValues:
+    """What the user knows about tables without looking at them, by column. `epsilon` is for the statistics of the columns of numbers."""
+
+    bounds: Mapping[str, Bounds]
+    categories: Mapping[str, tuple[str, ...]]
+    classes: tuple[str, ...]
+    epsilon: float | None
+    #: The columns of free text, which need no values.
+    texts: tuple[str, ...] = ()
+
+    @property
+    def checksum(self) -> str:
+        """Return a short checksum, by which a later import recognises the same values."""
+        values = (
+            sorted(self.bounds.items()),
+            sorted(self.categories.items()),
+            self.classes,
+            self.epsilon and float(self.epsilon),
+        )
+        return hashlib.sha256(repr(values).encode()).hexdigest()[:12]
+
+    def find_bounds(self, name: str) -> Bounds | None:
+        """Return the bounds of a column, in any spelling of its name."""
+        return next((bounds for known, bounds in self.bounds.items() if plain(known) == plain(name)), None)
+
+
+def describe_tables(tables: Tables, public: PublicValues) -> TableSurvey:
+    """Return the survey that follows from the public values and the first table's names of columns. Other columns are left out.
+
+    Raises:
+        DataFileInvalid: a described column is missing.
+        UsageError: the labels are not described, or no input is.
+    """
+    options = tables.options
+    names = (*public.bounds, *public.categories, *(() if options.label_column else USUAL))
+    table = next((table for _, table in tables.read(replace(options.reading, names=names), Remarks())), None)
+    if table is None:
+        raise DataFileInvalid("the tables have no rows: expected at least one")
+    owner, ignored, _ = tables.places(table)
+    places = [
+        at
+        for at in range(len(table.names))
+        if at not in (owner, table.find(SAMPLE_WEIGHT), *ignored) and table.names[at]
+    ]
+    label, why_column = _label(table, places, options.label_column)
+    described: dict[int, Column] = {}
+    for column in list_public_columns(public):
+        at = table.place(column.name, f"one for {OPTIONS[type(column)]}")
+        described[at] = replace(column, name=table.names[at])
+    if unused := [table.names[at] for at in described if at not in places]:
+        raise UsageError(f"{unused[0]} has bounds or categories, but is not an input: expected none for it")
+    left_out = {
+        table.names[at]: "it has no --bounds or --categories, and is no --text-column"
+        for at in places
+        if at not in (label, *described)
+    }
+    survey = derive_survey(
+        public, table.names[label], [described[at] for at in sorted(described)], options.reading.missing
+    )
+    return replace(survey, why_column=why_column, left_out=left_out, unused=(*left_out, *options.ignored))
+
+
+def derive_survey(
+    public: PublicValues, label: str, columns: Sequence[Column] | None = None, missing: Iterable[str] = ()
+) -> TableSurvey:
+    """Return the survey that follows from the public values alone. `columns` are theirs, in the order and spelling of a table.
+
+    Raises:
+        UsageError: the labels are not described, or no input is.
+    """
+    columns = list_public_columns(public) if columns is None else columns
+    of_label = next((column for column in columns if plain(column.name) == plain(label)), None)
+    if isinstance(of_label, Text):
+        raise UsageError(f"--text-column {label} names the label: expected another one, or --label-column")
+    classes = tuple(of_label.values) if isinstance(of_label, Category) else public.classes
+    if (of_label is None) != bool(public.classes) or len(classes) == 1:
+        raise UsageError(
+            f"the labels are in {label}: expected either --classes with at least two, or --bounds {label}=LOW:HIGH"
+        )
+    if not (inputs := [column for column in columns if column is not of_label]):
+        raise UsageError(
+            f"there is no input column besides {label}: expected --bounds or --categories for at least one, or --text-column"
+        )
+    numbers = public.find_bounds(label)
+    spread, why = (Spread(), "of --classes") if numbers is None else (numbers.spread(), "it has --bounds")
+    return TableSurvey(label, "", classes, why, spread, Columns(*inputs, missing=[*missing]), {}, ROWS, 1)
+
+
+def with_statistics(
+    survey: TableSurvey, public: PublicValues, parts: Iterable[ClientPart]
+) -> tuple[TableSurvey, TaskOrigin, str]:
+    """Return the survey with noisy means and deviations, the origin of its task, and a sentence about them.
+
+    `parts` are encoded by the survey's columns. Each client counts the same, with the mean and the mean square of its own numbers.
+    """
+    values = np.array([_moments(survey, public, part) for part in parts if not part.held_out])
+    clients, epsilon = len(values), EPSILON if public.epsilon is None else public.epsilon
+    survey = replace(survey, rows=ROWS * clients, clients=clients)
+    noise = float(f"{calibrate_gaussian_noise(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
+    error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
+    if not public.bounds or not epsilon or (public.epsilon is None and error > USEFUL):
+        why = (
+            f", because {clients:,} clients are too few for statistics with noise" if public.bounds and epsilon else ""
+        )
+        return survey, TaskOrigin(kind="public", given=public.checksum), f"Numbers are scaled by their bounds{why}."
+    moments = iter(compute_noisy_means(values, noise))
+
+    def estimate_spread(name: str) -> Spread:
+        """Combine the noisy moments with those of the bounds, by how much each can be trusted."""
+        (mean, square), trust = next(moments), EVEN / (EVEN + error**2)
+        variance = square / 4 - (mean - MIDDLE) ** 2
+        return _require_bounds(public, name).spread(
+            float(MIDDLE + trust * (mean - MIDDLE)), float(max(variance, min(error / 2, EVEN)))
+        )
+
+    def set_scale(column: Column) -> Column:
+        if not isinstance(column, Number):
+            return column
+        mean, deviation = estimate_spread(column.name).scale
+        return replace(column, mean=float(mean), deviation=deviation)
+
+    columns = Columns(*map(set_scale, survey.columns.columns), missing=survey.columns.missing)
+    survey = replace(
+        survey, columns=columns, numbers=survey.numbers if survey.classes else estimate_spread(survey.label)
+    )
+    origin = TaskOrigin(kind="noise", release=secrets.token_hex(6), noise_multiplier=noise, given=public.checksum)
+    return (
+        survey,
+        origin,
+        f"Means and deviations have noise, at epsilon {epsilon:g} (use --statistics-epsilon to change it).",
+    )
+
+
+def list_public_columns(public: PublicValues) -> list[Column]:
+    """Return the columns that the public values describe, scaled by their bounds."""
+    return [
+        *(Number(name, *bounds.spread().scale, gaps=True, unit=bounds.unit) for name, bounds in public.bounds.items()),
+        *(Category(name, values, gaps=True) for name, values in public.categories.items()),
+        *map(Text, public.texts),
+    ]
+
+
+def _label(table: Table, places: list[int], named: str | None) -> tuple[int, str]:
+    """Return the column of the labels and the reason, by names alone."""
+    if named:
+        return table.place(named, label_remedy()), ""
+    usual = [at for name in USUAL for at in places if plain(table.names[at]) == name]
+    if not usual:
+        raise UsageError(f"{table.where} has no column named {' or '.join(USUAL)}: expected --label-column")
+    return usual[0], "by its name"
+
+
+def _require_bounds(public: PublicValues, name: str) -> Bounds:
+    bounds = public.find_bounds(name)
+    assert bounds is not None, "each column of numbers has bounds"  # noqa: S101
+    return bounds
+
+
+def _moments(survey: TableSurvey, public: PublicValues, part: ClientPart) -> npt.NDArray[np.float64]:
+    """Return a client's mean, and its mean square around the middle, for each column of numbers; both from 0 to 1, or NaN."""
+    x, first, numbers = part.x[:], 0, []
+    for column in survey.columns.columns:
+        if isinstance(column, Number):
+            numbers.append((column.name, x[x[:, first + 1] == 0, first]))
+        first += len(column.scales) + column.gaps
+    numbers += [] if survey.classes else [(survey.label, part.y.ravel())]
+    moments = np.full((len(numbers), 2), np.nan)
+    for row, (name, values) in zip(moments, numbers, strict=True):
+        bounds = _require_bounds(public, name)
+        if len(values):
+            shares = ((values.astype(np.float64) - bounds.low) / (bounds.high - bounds.low)).clip(0, 1)
+            row[:] = shares.mean(), ((2 * shares - 1) ** 2).mean()
+    return moments

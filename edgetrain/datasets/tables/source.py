@@ -1,0 +1,33 @@
+"""Read tables as clients' data."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.growth import Growth, find_table_growth
+from edgetrain.datasets.opening import Folder
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.errors import DataFileInvalid
+from edgetrain.tasks.base import Task
+
+
+def open_source(task: Task, folder: Folder) -> TableSource:
+    """Return the rows of a folder's tables."""
+    options = folder.options
+    return TableSource(task, folder.open_tables(task), options.hold_out, skips_new_classes=options.skips_new_classes)
+
+
+def find_growth(task: Task, folder: Folder) -> Growth:
+    """Return the classes, categories and columns that the task lacks."""
+    return find_table_growth(task, folder.tables, folder.options.known_columns)
+
+
+def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:
+    """Return the number of an owner's rows, and `tell` what was skipped. Raises `DataFileInvalid` if there are none."""
+    tell(folder.tables.remarks().sentences())
+    # No task says yet whether these are logs.
+    remarks, reading = Remarks(), replace(folder.options.tables.reading, totals="keep", is_log=True)
+    if not (count := sum(len(table) for _, table in folder.tables.read(reading, remarks))):
+        lack = f"{folder.path} has no examples to train on: expected a table with rows, or images with labels"
+        raise DataFileInvalid(". ".join([lack, *remarks.sentences()]))
+    return count

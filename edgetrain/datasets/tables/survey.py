@@ -1,0 +1,229 @@
+"""Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.text.answers import in_order, one_spelling
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.holdout.neighbours import is_log
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
+from edgetrain.inputs.tables.columns import Column, Columns
+from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
+from edgetrain.inputs.tables.survey import (
+    HAS_NO_NAME,
+    REMEMBERED,
+    ColumnSurvey,
+    Spread,
+    choose_buckets,
+    explain_left_out,
+)
+from edgetrain.inputs.tables.table import Table, index_words
+
+Learned = Literal["classes", "numbers"]
+#: Whole numbers are classes if there are at most this many different ones.
+MAX_WHOLE: Final = 20
+#: The longest codes, such as those of countries, among which `NA` is one.
+CODE: Final = 3
+#: In fewer rows, a column may equal the label by chance.
+MIN_COPIED_ROWS: Final = 30
+#: In a log, a label stays for at least this many rows on average.
+MIN_LOGGED_ROWS: Final = 50
+
+
+@dataclass(frozen=True)
+class TableSurvey:
+    """The column `label` has `classes`, or `numbers` if there are none. `left_out` has the reason for each column that is not an input."""
+
+    label: str
+    why_column: str
+    classes: tuple[str, ...]
+    why: str
+    numbers: Spread
+    columns: Columns
+    left_out: dict[str, str]
+    rows: int
+    clients: int
+    #: The rows of each class, if they were counted.
+    counts: tuple[int, ...] = ()
+    #: The names of the columns that have values, and are neither inputs nor the label.
+    unused: tuple[str, ...] = ()
+    #: Whether Edgetrain divides the rows among artificial clients.
+    is_divided: bool = False
+    #: Whether the first table looks like the log of a sensor.
+    is_log: bool = False
+
+
+def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey:
+    """Read all tables. `learned` says whether the labels are classes or numbers.
+
+    Raises:
+        DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
+    """
+    options, surveys, left_out = tables.options, list[ColumnSurvey](), dict[str, str]()
+    labels, why_column, owners, spellings = ColumnSurvey(options.label_column or ""), "", set[str](), set[str]()
+    counts, unlike_label, is_logged = Counter[str](), set[str](), False
+    reading = replace(options.reading, names=() if options.label_column else USUAL)
+    for client, table in tables.read(reading, Remarks()):
+        owner, ignored, kept = tables.places(table)
+        if not owners:
+            places = [
+                place for place in range(len(table.names)) if place not in (owner, table.find(SAMPLE_WEIGHT), *ignored)
+            ]
+            free = [table.place(name, "one for --text-column") for name in options.texts]
+            place, why_column = _find_label(table, labels.name, places, free)
+            labels.name = table.names[place]
+            inputs = [at for at in places if at != place and table.names[at]]
+            if place in free:
+                raise DataFileInvalid(
+                    f"--text-column {labels.name} names the label: expected another one, or --label-column"
+                )
+            is_logged = _resembles_log(table, inputs, place)
+            surveys = [ColumnSurvey(table.names[at], at in kept, at in free) for at in inputs]
+            left_out = {
+                table.describe_column(at): HAS_NO_NAME
+                for at in places
+                if not table.names[at] and not table.numbers(at).gaps.all()
+            }
+        owners |= {client} if owner is None else {*map(read_cell_text, distinct(table.columns[owner])[0])}
+        place = table.place(labels.name, label_remedy())
+        labels.add(table, place)
+        if len(labels.texts) <= REMEMBERED:
+            texts, codes = index_words(table, place)
+            for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
+                counts[text] += count * (plain(text) in labels.texts)
+        spellings |= {*map(read_cell_text, distinct(table.columns[place][table.numbers(place).gaps])[0])}
+        clients = None if owner is None else distinct(table.columns[owner])[1]
+        for survey in surveys:
+            at = table.place(survey.name, "the columns of the first table, or --ignore-column")
+            survey.add(table, at, clients)
+            if survey.is_kept or survey.is_text or not have_equal_cells(table, at, place):
+                unlike_label.add(survey.name)
+    if not labels.values:
+        raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
+    buckets = choose_buckets(labels.values * len(options.texts))
+    proposals = {survey.name: survey.proposal(buckets) for survey in surveys}
+    if labels.values >= MIN_COPIED_ROWS:
+        proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
+    left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
+    encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
+    classes, why = infer_classes(labels, spellings, learned)
+    return TableSurvey(
+        labels.name,
+        why_column,
+        classes,
+        why,
+        labels.numbers,
+        encoding,
+        left_out,
+        labels.values,
+        options.clients or len(owners),
+        count_classes(classes, counts),
+        (
+            *(one.name for one in surveys if one.values and one.name in left_out),
+            *options.ignored,
+            *filter(None, [options.client_column]),
+        ),
+        is_divided=options.clients is not None,
+        is_log=is_logged,
+    )
+
+
+def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:
+    """Return whether neighbouring rows have like numbers, or whether a clock runs while the labels stay for many rows."""
+    numeric = [at for at in inputs if np.isfinite(table.numbers(at).values).mean() > 1 / 2]
+    clocks = [at for at in inputs if NAME.fullmatch(plain(table.names[at]))]
+    if not (channels := [table.numbers(at).values for at in numeric if at not in clocks]):
+        return False
+    numbers, codes = table.numbers(label), distinct(table.columns[label])[1]
+    if clocks and len(table) >= MIN_LOGGED_ROWS * (1 + np.count_nonzero(np.diff(codes))):
+        return True
+    labels = codes if numbers.words.any() else np.nan_to_num(numbers.values)
+    return is_log(np.nan_to_num(np.stack(channels[: limits.MAX_LOG_CHANNELS], 1), copy=False), labels[:, None])
+
+
+def _find_label(table: Table, name: str, places: list[int], texts: Collection[int]) -> tuple[int, str]:
+    """Return the position of the labels, and the reason unless the user gave their `name`. `texts` are the places of free text."""
+    if name:
+        return table.place(name, label_remedy()), ""
+    others = [at for at in places if table.names[at] and (at not in texts or plain(table.names[at]) in USUAL)]
+    if texts and len(others) == 1:
+        return others[0], "the only one besides the text"
+    return label_column(table, others if texts else places)
+
+
+def have_equal_cells(table: Table, first: int, second: int) -> bool:
+    """Return whether two columns have the same text in every row."""
+    pairs = zip(table.columns[first], table.columns[second], strict=True)
+    return all(read_cell_text(one) == read_cell_text(other) for one, other in pairs)
+
+
+def count_classes(classes: Sequence[str], counts: Mapping[str, int]) -> tuple[int, ...]:
+    """Return the rows of each class, from the `counts` of the labels' texts. Yes and no may have several spellings."""
+    spellings, rows = one_spelling([*classes, *counts]), Counter[str]()
+    for text, count in counts.items():
+        rows[plain(spellings[text])] += count
+    return tuple(rows[plain(spellings[name])] for name in classes)
+
+
+def choose_encoding(
+    label: str,
+    proposals: Mapping[str, Column | str],
+    left_out: dict[str, str],
+    missing: Collection[str],
+    *,
+    can_keep: bool = False,
+) -> Columns:
+    """Return the encoding of the proposed columns, and add the reasons for the others to `left_out`.
+
+    Raises:
+        DataFileInvalid: no column is an input; if the user `can_keep` columns, the message says how.
+    """
+    left_out |= {name: reason for name, reason in proposals.items() if isinstance(reason, str)}
+    columns = [column for column in proposals.values() if not isinstance(column, str)]
+    if not columns:
+        reasons = "".join(
+            f"; {name} is left out, because {explain_left_out(name, reason) if can_keep else reason}"
+            for name, reason in left_out.items()
+        )
+        raise DataFileInvalid(f"there is no input column besides {label}{reasons}: expected at least one")
+    return Columns(*columns, missing=[*missing])
+
+
+def infer_classes(labels: ColumnSurvey, gaps: set[str], learned: Learned | None) -> tuple[tuple[str, ...], str]:
+    """Return the classes in order, or none for numbers, and the reason: words are classes, and so are a few whole numbers."""
+    texts, has_words = labels.words, labels.numbers.count < labels.values
+    are_whole = not has_words and all(float(text).is_integer() for text in texts)
+    if learned is None and labels.is_categorical:
+        return infer_classes(labels, gaps, "classes")[0], "its type says so"
+    count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
+    whole = (
+        f"it has {count} different whole numbers, {'at most' if len(texts) <= MAX_WHOLE else 'more than'} {MAX_WHOLE}"
+    )
+    why = (
+        f"--learn {learned}" if learned else "it has words" if has_words else whole if are_whole else "it has fractions"
+    )
+    is_mostly_numbers = sum(map(is_number, texts)) > MAX_WHOLE
+    if has_words and (learned == "numbers" or (learned is None and is_mostly_numbers)):
+        raise DataFileInvalid(
+            f"{labels.word}: expected a number, or --missing with this text if it stands for a gap, or --learn classes"
+        )
+    if learned == "numbers" or (learned is None and not has_words and not (are_whole and len(texts) <= MAX_WHOLE)):
+        return (), why
+    if has_words and "NA" in gaps and all(text.isupper() and len(text) <= CODE for text in texts):
+        texts.append("NA")
+    if not 1 < len(texts) <= REMEMBERED:
+        noun = "classes" if len(texts) > 1 else "class"
+        raise DataFileInvalid(
+            f"{labels.name} has {count} {noun}: expected 2 to {REMEMBERED:,}, or another column with --label-column"
+        )
+    return tuple(in_order(texts) if has_words else sorted(texts, key=float)), why

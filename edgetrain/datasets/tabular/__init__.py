@@ -1,1 +1,0 @@
-"""Import tables, and describe the tables of sites."""

@@ -1,0 +1,137 @@
+"""Write new classes, categories and columns into the text of a task's file (ADR 65)."""
+
+import ast
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.common.text.source_edits import SourceFile
+from edgetrain.datasets.growth import Growth
+from edgetrain.datasets.proposals import (
+    KNOWN_COLUMNS,
+    MIN_WEIGHTED_ROWS,
+    format_column,
+    format_known_columns,
+    quote_text,
+)
+from edgetrain.errors import TaskInvalid
+from edgetrain.inputs.tables.columns import name_category
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.class_weights import class_weight_of
+from edgetrain.tasks.files.model_file import GENERATED
+
+COMMENTED_COLUMN: Final = re.compile(r"""\s*#\s*(?:Number|Category|Date|Text)\((["'])(.+?)\1""")
+
+
+class TaskFile(SourceFile):
+    """A task's file. A change raises `TaskInvalid` if the file computes the value instead of listing it."""
+
+    @property
+    def is_generated(self) -> bool:
+        """Return whether Edgetrain has written the file's first version."""
+        return GENERATED in (ast.get_docstring(self.tree) or "") or self.find_value(KNOWN_COLUMNS) is not None
+
+    def list_known_columns(self) -> list[str]:
+        """Return the columns that are not new: those of `known_columns`, and inputs that were made comments."""
+        entries = getattr(self.find_value(KNOWN_COLUMNS), "elts", ())
+        names = [str(entry.value) for entry in entries if isinstance(entry, ast.Constant)]
+        return names + [found[2] for line in self.lines if (found := COMMENTED_COLUMN.match(line))]
+
+    def add_known_columns(self, names: Sequence[str]) -> None:
+        """Add names to `known_columns`, which files of earlier versions lack."""
+        known, node = {*self.list_known_columns()}, self.find_value(KNOWN_COLUMNS)
+        names = [name for name in dict.fromkeys(names) if name not in known]
+        if node is None:
+            self.add_lines(format_known_columns(names))
+        else:
+            self._extend(node, names, f"`{KNOWN_COLUMNS}`")
+
+    def grow(self, task: Task, growth: Growth) -> None:
+        """Append what is new, and remove the columns that are gone."""
+        self._extend(self.find_value("labels"), [*growth.classes], "`labels`")
+        self._weigh_classes(task, growth)
+        self._widen_output(task, len(task.labels) + len(growth.classes))
+        for name, values in growth.categories.items():
+            self._extend(_find_argument(self._find_column(name), "values", 1), values, f"the categories of {name}")
+        if growth.columns:
+            prefix = ast.unparse(self._find_columns().func).removesuffix("Columns")
+            self.append(self._find_columns(), [prefix + format_column(column) for column in growth.columns])
+            self._import_kinds(set() if prefix else {type(column).__name__ for column in growth.columns})
+        for name in growth.gone:
+            self.remove(self._find_column(name))
+        categories = [name_category(name, value) for name, values in growth.categories.items() for value in values]
+        self.extend_columns("added", [*categories, *(column.name for column in growth.columns)])
+
+    def extend_columns(self, keyword: str, texts: Sequence[str]) -> None:
+        """Add texts to a keyword argument of `Columns`."""
+        if texts:
+            if _find_argument(self._find_columns(), keyword) is None:
+                self.append(self._find_columns(), [f"{keyword}=[]"], are_keywords=True)
+            self._extend(_find_argument(self._find_columns(), keyword), texts, f"`{keyword}`")
+
+    def set_public_checksum(self, checksum: str) -> None:
+        """Replace the checksum by which imports recognise the task's public values, if it has one."""
+        origin = self.find_value("task_origin")
+        if isinstance(origin, ast.Call) and (given := _find_argument(origin, "given")) is not None:
+            self.replace(given, quote_text(checksum))
+
+    def _extend(self, node: ast.expr | None, texts: Sequence[str], what: str) -> None:
+        if not texts:
+            return
+        if not isinstance(node, ast.Tuple | ast.List):
+            where = "" if node is None else f" in line {node.lineno}"
+            raise TaskInvalid(f"add {', '.join(map(quote_text, texts))} at the end of {what}{where}")
+        self.append(node, [*map(quote_text, texts)])
+
+    def _weigh_classes(self, task: Task, growth: Growth) -> None:
+        """Give each new class the total weight of the most frequent one, or the weight 1 if examples were not counted."""
+        node, weights = self.find_value("class_weight"), class_weight_of(task)
+        if not (growth.classes and isinstance(weights, tuple) and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
+            return
+        most, weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
+        entries = []
+        for name, count in growth.classes.items():
+            own = most * weight / max(count, MIN_WEIGHTED_ROWS) if most * weight * count else 1
+            entry = repr(float(f"{own:.3g}"))
+            if isinstance(node, ast.Dict):
+                entry = f"{quote_text(name)}: {entry}"
+            entries.append(entry)
+        self.append(node, entries)
+
+    def _widen_output(self, task: Task, classes: int) -> None:
+        """Let the last `Dense` follow the labels, if it has their earlier number."""
+        calls = [node for node in ast.walk(self.tree) if isinstance(node, ast.Call)]
+        layers = [call for call in calls if ast.unparse(call.func).rpartition(".")[2] == "Dense"]
+        if layers and task.kind == "classification":
+            units = _find_argument(max(layers, key=lambda call: (call.lineno, call.col_offset)), "units", 0)
+            if isinstance(units, ast.Constant) and units.value == count_outputs(task) not in (1, classes):
+                self.replace(units, "len(labels)" if self.is_generated else str(classes))
+
+    def _find_columns(self) -> ast.Call:
+        node = self.find_value("columns")
+        if not isinstance(node, ast.Call) or not ast.unparse(node.func).endswith("Columns"):
+            raise TaskInvalid("change `columns` (docs/data.md#new-classes-and-columns)")
+        return node
+
+    def _find_column(self, name: str) -> ast.Call:
+        for call in self._find_columns().args:
+            if isinstance(call, ast.Call) and getattr(_find_argument(call, "name", 0), "value", None) == name:
+                return call
+        raise TaskInvalid(f"change the column {name} of `columns` in line {self._find_columns().lineno}")
+
+    def _import_kinds(self, kinds: set[str]) -> None:
+        imported = {one.name: one for line in self.tree.body if isinstance(line, ast.ImportFrom) for one in line.names}
+        if "Columns" in imported:
+            self.insert_after(imported["Columns"], "".join(f", {kind}" for kind in sorted(kinds - imported.keys())))
+
+
+def count_outputs(task: Task) -> int:
+    """Return the number of the model's outputs, or that of the labels if only a build would show it."""
+    shapes = getattr(task, "shapes", None)
+    return len(task.labels) if shapes is None else int(shapes.answer[-1])
+
+
+def _find_argument(call: ast.Call, name: str, position: int | None = None) -> ast.expr | None:
+    if position is not None and position < len(call.args):
+        return call.args[position]
+    return next((keyword.value for keyword in call.keywords if keyword.arg == name), None)

@@ -1,0 +1,1 @@
+"""The CDK constructs that the application's stacks share. `edgetrain.cdk` has the public ones."""

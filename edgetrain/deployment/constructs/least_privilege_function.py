@@ -1,0 +1,175 @@
+"""A Lambda function with its own code, role and log group. Functions of states and routes have the same form."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final, cast
+
+from aws_cdk import Duration, RemovalPolicy, Size, Stack, Stage
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_lambda as lambda_
+from aws_cdk import aws_logs as logs
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.common.grants import Access
+from edgetrain.deployment.constructs.access import (
+    FUNCTION_TRACES,
+    NO_RESOURCE_REASON,
+    acknowledge_access,
+    allow_without_resource,
+    build_statements,
+)
+from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
+from edgetrain.deployment.constructs.network import FUNCTION_VPC_ACTIONS, Network
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.packaging.archive import zip_folder
+from edgetrain.deployment.targets import Target
+from edgetrain.errors import UsageError
+
+HANDLER: Final = "handler.handler"
+LOG_RETENTION: Final = logs.RetentionDays.ONE_MONTH
+
+RUNTIME_REASON: Final = (
+    "python3.13 is the newest runtime that all our wheels support; target `host` deploys this machine's Python "
+    "to the embedded cloud and never to AWS"
+)
+
+
+def to_folder_name(name: str) -> str:
+    """Convert the name of a state or a route into that of its folder in `lambdas/`: `TrainClient` -> `train_client`."""
+    return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name).removeprefix("_")
+
+
+class LeastPrivilegeFunction(Construct):
+    """The function of a state or a route. Its code is in `lambdas/<to_folder_name(name)>/`."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        kind: str,
+        name: str,
+        target: Target,
+        layers: Sequence[lambda_.ILayerVersion],
+        access: Access | None = None,
+        storage: Storage | None = None,
+        environment: Mapping[str, str],
+        memory_mb: int,
+        timeout: Duration,
+        lambdas: Path,
+        network: Network | None = None,
+        grants: Sequence[iam.PolicyStatement] = (),
+        function_name: str | None = None,
+        disk_mb: int | None = None,
+        is_traced: bool = True,
+    ) -> None:
+        """Create the function, its role and its log group.
+
+        Args:
+            scope: The parent construct.
+            construct_id: The id in this scope.
+            kind: A word for the function's description, such as `state` or `route`.
+            name: The name of its state or route, which determines the handler's folder.
+            target: The Python runtime and the processor architecture.
+            layers: All its Lambda layers.
+            access: What it may do in `storage`. It is granted only if both are given.
+            storage: The buckets and the state table, and the key that encrypts the log.
+            environment: Its environment variables, in addition to those for logs and metrics.
+            memory_mb: Its memory, which is capped at Lambda's maximum.
+            timeout: The time limit of an invocation.
+            lambdas: The folder that contains the handlers' folders.
+            network: The VPC that it runs in, if any.
+            grants: IAM statements in addition to those for `access`.
+            function_name: A fixed physical name. Default: a generated one.
+            disk_mb: The size of `/tmp`. Default and minimum: 512 MB.
+            is_traced: False for a function that is also called while nothing happens: a trace costs more than such a call.
+
+        Raises:
+            UsageError: the folder of its handler is missing.
+        """
+        super().__init__(scope, construct_id)
+        folder = lambdas / to_folder_name(name)
+        if not (folder / "handler.py").is_file():
+            raise UsageError(f"{kind} {name} has no handler: expected lambdas/{folder.name}/handler.py")
+        self.name = name
+        self.timeout = timeout
+        log_group = logs.LogGroup(
+            self,
+            "Logs",
+            retention=LOG_RETENTION,
+            removal_policy=RemovalPolicy.DESTROY,
+            encryption_key=None if storage is None else storage.key,
+        )
+        self.role = self._create_role(
+            log_group,
+            [*(build_statements(access, storage) if access and storage else ()), *grants],
+            network,
+            is_traced=is_traced,
+        )
+        if access and storage:
+            acknowledge_access(access, self.role, storage)
+        cache = Path(cast("Stage", Stage.of(self)).asset_outdir, "handlers")
+        self.function = lambda_.Function(
+            self,
+            "Function",
+            description=f"Edgetrain: {kind} {name}",
+            runtime=lambda_.Runtime(target.runtime, lambda_.RuntimeFamily.PYTHON),
+            architecture=to_lambda_architecture(target),
+            code=lambda_.Code.from_asset(str(zip_folder(folder, cache))),
+            handler=HANDLER,
+            layers=list(layers),
+            role=self.role.without_policy_updates(),
+            log_group=log_group,
+            tracing=lambda_.Tracing.ACTIVE if is_traced else lambda_.Tracing.DISABLED,
+            memory_size=min(memory_mb, limits.LAMBDA_MEMORY_MB),
+            timeout=timeout,
+            function_name=function_name,
+            ephemeral_storage_size=None if disk_mb is None else Size.mebibytes(max(disk_mb, limits.LAMBDA_MIN_DISK_MB)),
+            vpc=None if network is None else network.vpc,
+            vpc_subnets=None if network is None else network.subnets,
+            security_groups=None if network is None else [network.security_group],
+            environment={
+                **environment,
+                "LOG_LEVEL": "INFO",
+                "POWERTOOLS_METRICS_NAMESPACE": Stack.of(self).stack_name,
+                "POWERTOOLS_SERVICE_NAME": folder.name,
+            },
+        )
+        acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
+
+    def _create_role(
+        self,
+        log_group: logs.LogGroup,
+        grants: Sequence[iam.PolicyStatement],
+        network: Network | None,
+        *,
+        is_traced: bool,
+    ) -> iam.Role:
+        """Create the function's role: its `grants`, and the rights to write its logs and traces and, with a `network`, to run in a VPC."""
+        in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*FUNCTION_VPC_ACTIONS], resources=["*"])]
+        role = iam.Role(
+            self,
+            "Role",
+            assumed_by=iam.ServicePrincipal("lambda.amazonaws.com"),
+            inline_policies={
+                "Grants": iam.PolicyDocument(
+                    statements=[
+                        *grants,
+                        iam.PolicyStatement(
+                            actions=["logs:CreateLogStream", "logs:PutLogEvents"], resources=[log_group.log_group_arn]
+                        ),
+                        *([allow_without_resource(*FUNCTION_TRACES)] if is_traced else []),
+                        *in_vpc,
+                    ]
+                )
+            },
+        )
+        if is_traced or in_vpc:
+            acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
+        return role
+
+
+def to_lambda_architecture(target: Target) -> lambda_.Architecture:
+    """Return a target's processor architecture as the CDK's constant."""
+    return lambda_.Architecture.ARM_64 if target.architecture == "arm64" else lambda_.Architecture.X86_64

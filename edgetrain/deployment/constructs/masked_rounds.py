@@ -1,0 +1,53 @@
+"""For secure aggregation, let a run's functions call the mask keeper, and store the sums of masks that it returns."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from aws_cdk import aws_iam as iam
+from constructs import Construct
+
+from edgetrain.common.grants import Access, Objects
+from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
+
+#: The environment variable that gives the functions the keeper's ARN.
+KEEPER_VARIABLE: Final = "MASK_KEEPER"
+#: States that call it: for its public key, for the seeds that it can open, and for the sums of the masks of updates and of metrics.
+STATES_CALLING_KEEPER: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
+MASKS: Final = "runs/*/rounds/*/masks.bin"
+
+
+class MaskedRounds(Construct):
+    """Adds the grants for secure aggregation to `functions`, and the cryptography layer. `keeper` is the mask keeper's function ARN."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        keeper: str,
+        functions: Mapping[str, LeastPrivilegeFunction],
+        layers: Layers,
+        storage: Storage,
+    ) -> None:
+        super().__init__(scope, construct_id)
+        callers = [functions[state] for state in STATES_CALLING_KEEPER]
+        may_invoke = iam.Policy(
+            self,
+            "MayAsk",
+            roles=[caller.role for caller in callers],
+            statements=[iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper])],
+        )
+        for caller in callers:
+            caller.function.add_environment(KEEPER_VARIABLE, keeper)
+            caller.function.node.add_dependency(may_invoke)
+        close = functions["CloseRound"]
+        masks = Access(runs=Objects(reads=(MASKS,), reads_versions=(MASKS,), writes=(MASKS,), writes_parts=(MASKS,)))
+        policy = iam.Policy(self, "Answers", roles=[close.role], statements=build_statements(masks, storage))
+        acknowledge_access(masks, policy, storage)
+        close.function.node.add_dependency(policy)
+        # Only clients encrypt. Both functions that run programs have the same layers.
+        for state in ("TrainClient", "EvaluateModel"):
+            functions[state].function.add_layers(layers.get_extra_layer("signatures"))

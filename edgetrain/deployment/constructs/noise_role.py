@@ -1,0 +1,47 @@
+"""The only role that may read and write the secrets from which private runs derive their noise and their cohorts.
+
+RunsBucket refuses everybody else (`edgetrain.deployment.constructs.storage`), including administrators. Two functions assume the role, and
+people who verify a run. CloudTrail records each use.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from aws_cdk import aws_iam as iam
+from constructs import Construct
+
+from edgetrain.common.grants import Access, Objects
+from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import NOISE_ROLE_PATH, NOISE_SEEDS, Storage
+
+#: The environment variable that gives the functions the role's ARN.
+ROLE_VARIABLE: Final = "NOISE_ROLE_ARN"
+ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,)))
+
+
+class NoiseRole(Construct):
+    """The role that reads and writes the seeds of private runs. `functions` may assume it; other principals need their own grant."""
+
+    def __init__(
+        self, scope: Construct, construct_id: str, *, functions: Sequence[LeastPrivilegeFunction], storage: Storage
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self.role = iam.Role(
+            self,
+            "Role",
+            path=NOISE_ROLE_PATH,
+            description="Edgetrain: reads the secrets of private runs",
+            assumed_by=iam.AccountRootPrincipal(),
+            inline_policies={"Grants": iam.PolicyDocument(statements=build_statements(ACCESS, storage))},
+        )
+        acknowledge_access(ACCESS, self.role, storage)
+        for function in functions:
+            policy = iam.Policy(
+                self,
+                f"{function.name}MayAssume",
+                roles=[function.role],
+                statements=[iam.PolicyStatement(actions=["sts:AssumeRole"], resources=[self.role.role_arn])],
+            )
+            function.function.add_environment(ROLE_VARIABLE, self.role.role_arn)
+            function.function.node.add_dependency(policy)

@@ -1,0 +1,377 @@
+"""The rounds of federated training: a function for each state with its grants, and the state machine."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from constructs import Construct
+
+from edgetrain import keys, limits
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.key_patterns import (
+    BASE_VERSIONS,
+    BATCHES,
+    CHECK_INS,
+    CLIENT_ROWS,
+    CLOSED,
+    COHORT,
+    COUNTED,
+    DATA_INDEX,
+    DATA_POINTER,
+    DELETED_VERSIONS,
+    DETECTORS,
+    EVALUATED,
+    EVALUATIONS,
+    FROZEN_MODELS,
+    GLOBALS,
+    INITIAL,
+    MANIFESTS,
+    MODELS,
+    OPEN_ROUNDS,
+    PARTIALS,
+    PRIVACY,
+    PROGRAMS,
+    QUALITY,
+    REPORTED,
+    REPORTS,
+    RUN,
+    RUN_REFERENCES,
+    SEALED,
+    SEALS,
+    SERVED,
+    SITE_WORK,
+    STATE,
+    STATISTICS,
+    STRATEGIES,
+    TALLIES,
+    TEST_DATA,
+    TICKETS,
+    UPDATE_PARTS,
+    UPDATES,
+    VALIDATION_DATA,
+    VERSION_SPECS,
+    VERSIONS,
+)
+from edgetrain.deployment.constructs.client_role import CLIENT, ClientRole
+from edgetrain.deployment.constructs.client_role import RUN as RUN_OF_SESSION
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.deployment.constructs.masked_rounds import MaskedRounds
+from edgetrain.deployment.constructs.network import Network
+from edgetrain.deployment.constructs.noise_role import NoiseRole
+from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.constructs.training_workflow import StateFunctions, TrainingWorkflow
+from edgetrain.deployment.constructs.update_expiry import DELETIONS, UpdateExpiry
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target
+
+#: Lambda's CPU share is proportional to the memory. This much gives one whole vCPU.
+ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
+DEFAULT_MEMORY: Final = FunctionMemory()
+
+OWN_EXAMPLES: Final = f"datasets/*/clients/{CLIENT}.safetensors"
+OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
+RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
+BUDGETS: Final = "PRIVACY"
+READS_BUDGETS: Final = Rows(actions=("GetItem",), partitions=(BUDGETS,))
+READS_SITES: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_SITES,))
+READS_ROLLOUTS: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,))
+#: A worse result needs attention if devices or the endpoint run the version.
+SIGNALS_EVALUATIONS: Final = (
+    Rows(actions=("Query", "PutItem"), partitions=(EVALUATIONS,)),
+    Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(keys.DYNAMO_ATTENTION,)),
+    READS_ROLLOUTS,
+)
+READS_POLLERS: Final = Rows(actions=("Query",), partitions=(keys.DYNAMO_POLLERS,))
+READS_SITE_WORK: Final = Rows(actions=("BatchGetItem",), partitions=(SITE_WORK,))
+CLOSES_TICKETS: Final = (
+    Rows(actions=("Query",), partitions=(TICKETS,)),
+    Rows(actions=("GetItem", "UpdateItem"), partitions=(OPEN_ROUNDS,)),
+)
+
+
+#: What EvaluateModel stores for PublishModel.
+EVALUATION_RESULTS: Final = (STATISTICS, QUALITY, RUN_REFERENCES)
+
+STATES: Final[dict[str, StateSpec]] = {
+    "StartRun": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_POINTER, DATA_INDEX)),
+            models=Objects(reads=(PROGRAMS, STRATEGIES, *BASE_VERSIONS, DELETED_VERSIONS, SERVED)),
+            runs=Objects(
+                reads=(RUN, INITIAL, EVALUATED, REPORTED),
+                writes=(RUN, INITIAL),
+                writes_parts=(INITIAL,),
+                lists=(DELETIONS,),
+            ),
+            state_table=(
+                RUN_ROWS,
+                Rows(actions=("GetItem",), partitions=(BUDGETS, keys.DYNAMO_ROLLOUTS)),
+                READS_SITES,
+                READS_POLLERS,
+            ),
+        ),
+        # It copies the initial weights, and compares the frozen layers of a base version with those of the task.
+        runs_models=True,
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+    "ReservePrivacy": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            runs=Objects(reads=(RUN, CLOSED, PRIVACY), writes=(PRIVACY,)),
+            state_table=(
+                Rows(actions=("GetItem", "PutItem"), partitions=(BUDGETS,)),
+                Rows(actions=("GetItem",), partitions=("RUNS",)),
+                Rows(actions=("Query",), partitions=(CHECK_INS,)),
+            ),
+        ),
+        # SciPy needs two seconds of a whole processor to load.
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=300,
+        counts_privacy=True,
+    ),
+    "SelectClients": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            runs=Objects(reads=(RUN, CLOSED, COUNTED, PRIVACY, COHORT, BATCHES), writes=(COHORT, BATCHES)),
+            state_table=(READS_BUDGETS, READS_POLLERS),
+        ),
+    ),
+    "InviteDevices": StateSpec(
+        access=Access(
+            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            runs=Objects(reads=(RUN, COHORT, GLOBALS, SEALED, CLOSED, COUNTED, REPORTED)),
+            state_table=(
+                Rows(actions=("GetItem",), partitions=(SEALS, "RUNS")),
+                Rows(actions=("Query",), partitions=(keys.DYNAMO_POLLERS, TICKETS)),
+                Rows(actions=("GetItem", "PutItem", "UpdateItem"), partitions=(OPEN_ROUNDS,)),
+                Rows(actions=("GetItem", "PutItem"), partitions=(SITE_WORK,)),
+                Rows(actions=("BatchGetItem",), partitions=(keys.DYNAMO_SITES, SITE_WORK, CHECK_INS)),
+            ),
+        ),
+    ),
+    # It accesses data only on behalf of single clients: CLIENT_ROLES.
+    "TrainClient": StateSpec(
+        access=Access(),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+    ),
+    "SealRound": StateSpec(
+        access=Access(
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED),
+                reads_versions=(UPDATES,),
+                writes=(SEALED,),
+                lists_versions=(UPDATE_PARTS,),
+                deletes_versions=(UPDATE_PARTS,),
+            ),
+            state_table=(
+                Rows(actions=("PutItem",), partitions=(SEALS, CLIENT_ROWS)),
+                Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
+                *CLOSES_TICKETS,
+                READS_SITE_WORK,
+            ),
+        ),
+        timeout_seconds=300,
+    ),
+    "AggregateTile": StateSpec(
+        access=Access(
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED, PARTIALS),
+                reads_versions=(UPDATES,),
+                writes=(PARTIALS,),
+                writes_parts=(PARTIALS,),
+            ),
+            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            state_table=(Rows(actions=("PutItem",), partitions=(CLIENT_ROWS,)),),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+    "CloseRound": StateSpec(
+        access=Access(
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED, PARTIALS, GLOBALS, STATE, CLOSED, COUNTED),
+                reads_versions=(PARTIALS, GLOBALS, STATE),
+                writes=(GLOBALS, STATE, CLOSED, COUNTED),
+                writes_parts=(GLOBALS, STATE),
+            ),
+            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(CHECK_INS,)),),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+    "EvaluateModel": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
+            # A detector may keep the threshold of its base version. A version of an earlier task is measured by its export.
+            models=Objects(reads=(PROGRAMS, STRATEGIES, MANIFESTS, DETECTORS, VERSION_SPECS, FROZEN_MODELS, SERVED)),
+            runs=Objects(
+                reads=(RUN, GLOBALS, SEALED, TALLIES, CLOSED, COUNTED, EVALUATED, REPORTED, *EVALUATION_RESULTS),
+                writes=(EVALUATED, REPORTED, *EVALUATION_RESULTS),
+            ),
+            state_table=(RUN_ROWS, READS_SITE_WORK, READS_POLLERS, *CLOSES_TICKETS, *SIGNALS_EVALUATIONS),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+        writes_model_files=True,
+    ),
+    "PublishModel": StateSpec(
+        access=Access(
+            models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,), writes_parts=(MODELS,)),
+            runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, *EVALUATION_RESULTS)),
+            state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
+        ),
+        # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+    ),
+    "PromoteResult": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX, TEST_DATA)),
+            models=Objects(reads=(MODELS,), writes=(SERVED,)),
+            runs=Objects(reads=(RUN,)),
+            state_table=(RUN_ROWS,),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+        writes_model_files=True,
+    ),
+    "FailRun": StateSpec(access=Access(state_table=(RUN_ROWS,))),
+    "WriteReport": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            models=Objects(reads=(PROGRAMS,)),
+            runs=Objects(reads=(RUN, COHORT, SEALED, CLOSED, EVALUATED, REPORTED, QUALITY, REPORTS), writes=(REPORTS,)),
+            state_table=(
+                Rows(actions=("GetItem",), partitions=("RUNS",)),
+                Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
+                Rows(actions=("Query",), partitions=(TICKETS,)),
+            ),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+}
+
+#: States other than TrainClient whose functions have the whole model in memory.
+STATES_HOLDING_MODELS: Final = ("StartRun", "EvaluateModel", "PublishModel", "PromoteResult")
+
+#: States whose functions need the secret of a private run (edgetrain/deployment/constructs/noise_role.py).
+STATES_READING_SEEDS: Final = ("ReservePrivacy", "CloseRound")
+
+#: State -> the name of the role that its function assumes for a client, and the rights of a session for that client.
+CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
+    "TrainClient": (
+        "ClientData",
+        Access(
+            data=Objects(
+                reads=(OWN_EXAMPLES, OWN_STATE),
+                writes=(OWN_STATE,),
+                lists_versions=(OWN_STATE,),
+                deletes_versions=(OWN_STATE,),
+            ),
+            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            runs=Objects(
+                reads=(
+                    f"runs/{RUN_OF_SESSION}/run.json",
+                    f"runs/{RUN_OF_SESSION}/rounds/*/cohort.json",
+                    f"runs/{RUN_OF_SESSION}/globals/*.safetensors",
+                    f"runs/{RUN_OF_SESSION}/rounds/*/updates/{CLIENT}.safetensors",
+                ),
+                writes=(f"runs/{RUN_OF_SESSION}/rounds/*/updates/{CLIENT}.safetensors",),
+            ),
+            state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(f"RUN#{RUN_OF_SESSION}#CLIENT#{CLIENT}",)),),
+        ),
+    ),
+    "EvaluateModel": (
+        "EvaluationData",
+        # A run's last detector is also measured on some training images.
+        Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_EXAMPLES, OWN_STATE))),
+    ),
+}
+
+
+def _build_state_specs(memory: FunctionMemory) -> dict[str, StateSpec]:
+    """Return `STATES` with the given memory sizes.
+
+    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit, and SealRound to record them.
+    """
+    sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(STATES_HOLDING_MODELS, memory.server_mb)}
+    states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
+    variables = {"CLIENT_MEMORY_MB": str(memory.client_mb), "SERVER_MEMORY_MB": str(memory.server_mb)}
+    return states | {state: replace(states[state], environment=variables) for state in ("StartRun", "SealRound")}
+
+
+class Rounds(Construct):
+    """Functions, layers and the state machine `FederatedTraining`."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        storage: Storage,
+        target: Target,
+        archives: LayerArchives,
+        mask_keeper: str | None = None,
+        lambdas: Path,
+        network: Network | None = None,
+        memory: FunctionMemory = DEFAULT_MEMORY,
+        keep_updates_days: int | None = None,
+    ) -> None:
+        """Create the resources. `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs."""
+        super().__init__(scope, construct_id)
+        layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
+        self.functions = create_state_functions(
+            self,
+            _build_state_specs(memory),
+            target=target,
+            layers=layers,
+            storage=storage,
+            lambdas=lambdas,
+            network=network,
+        )
+        for state, (name, access) in CLIENT_ROLES.items():
+            ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
+        noise = NoiseRole(
+            self, "Noise", functions=[self.functions[state] for state in STATES_READING_SEEDS], storage=storage
+        )
+        if mask_keeper is not None:
+            MaskedRounds(self, "Masks", keeper=mask_keeper, functions=self.functions, layers=layers, storage=storage)
+        if keep_updates_days is not None:
+            UpdateExpiry(
+                self,
+                "Expiry",
+                days=keep_updates_days,
+                storage=storage,
+                target=target,
+                layers=layers,
+                lambdas=lambdas,
+                network=network,
+            )
+        functions = StateFunctions(**{to_folder_name(state): function for state, function in self.functions.items()})
+        workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
+        self.state_machine = workflow.state_machine
+        self.noise_role = noise.role
+        self._architecture, self._keeper, self._memory = target.architecture, mask_keeper, memory
+
+    def outputs(self) -> dict[str, str]:
+        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes and mask keeper."""
+        return {
+            "StateMachineArn": self.state_machine.state_machine_arn,
+            "StateMachineName": self.state_machine.state_machine_name,
+            "NoiseRoleArn": self.noise_role.role_arn,
+            "Architecture": self._architecture,
+            "ClientMemorySize": str(self._memory.client_mb),
+            "ServerMemorySize": str(self._memory.server_mb),
+            **({} if self._keeper is None else {"MaskKeeper": self._keeper}),
+        }

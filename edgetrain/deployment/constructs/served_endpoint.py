@@ -1,0 +1,145 @@
+"""A SageMaker endpoint for one task, or for all: its role, Model, EndpointConfig and Endpoint."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import Aws
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_s3_assets as assets
+from aws_cdk import aws_sagemaker as sagemaker
+from constructs import Construct
+
+from edgetrain import keys
+from edgetrain.common import key_patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.deployment.constructs.container_image import ContainerImage
+from edgetrain.deployment.constructs.sagemaker_role import SageMakerRole
+from edgetrain.deployment.constructs.storage import Storage
+
+#: The prefix of the log group for the containers' output. The endpoint's name, which is generated later, follows it.
+LOG_GROUPS: Final = "/aws/sagemaker/Endpoints/*"
+NAMESPACE: Final = "/aws/sagemaker/Endpoints"
+VARIANT: Final = "AllTraffic"
+#: The target in the Dockerfile.
+TARGET: Final = "serve"
+#: Processor time is proportional to the memory. A detection needs some 150 MB.
+DEFAULT_MEMORY_MB: Final = 3072
+#: The loaded versions get a third of the memory. The rest is for the program, for requests, and for versions that are being loaded.
+LOADED_MEMORY_DIVISOR: Final = 3
+#: The files of a version that a container may read. Its weights are not among them.
+READABLE_FILES: Final = (
+    *(keys.MANIFEST_FILE, keys.MODEL_FILE, keys.SPEC_FILE, keys.DETECTOR_FILE),
+    *(keys.SELF_TEST_FILE, keys.GOLDEN_FILE, keys.ONNX_FILE, keys.ONNX_SPEC_FILE, keys.REFERENCE_FILE),
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Capacity:
+    """The resources of an endpoint: an instance, or if `instance_type` is None, serverless containers."""
+
+    max_concurrency: int
+    memory_mb: int = DEFAULT_MEMORY_MB
+    instance_type: str | None = None
+
+    @property
+    def kind(self) -> str:
+        """Return the part of logical ids for the kind of endpoint, because SageMaker cannot convert one kind into the other."""
+        return "Serverless" if self.instance_type is None else "Instance"
+
+
+class ServedEndpoint(Construct):
+    """The endpoint of one task, or the shared one if `task` is None. `name` and `arn` are for its callers.
+
+    One that `is_watched` writes the counts of its answers, for WatchFleet.
+    """
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        task: str | None,
+        capacity: Capacity,
+        storage: Storage,
+        image: ContainerImage,
+        first_model: Path | None = None,
+        is_watched: bool = True,
+    ) -> None:
+        super().__init__(scope, construct_id)
+        asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
+        rows = (Rows(actions=("PutItem",), partitions=(keys.DYNAMO_COUNTS,)),) if is_watched else ()
+        role = self._create_role(task, storage, asset, image.repository_arn, rows)
+        variables = (
+            {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_MEMORY_DIVISOR)}
+            if task is None
+            else {"EDGETRAIN_TASK": task}
+        )
+        if is_watched:  # DynamoDB, unlike S3, needs a region, and boto3 reads only this name
+            variables |= {"LEDGER_TABLE": storage.state_table.table_name, "AWS_DEFAULT_REGION": Aws.REGION}
+        model = sagemaker.CfnModel(
+            self,
+            "Model",
+            execution_role_arn=role.role_arn,
+            primary_container=sagemaker.CfnModel.ContainerDefinitionProperty(
+                image=image.uri,
+                model_data_url=None if asset is None else asset.s3_object_url,
+                environment={**variables, "MODELS_BUCKET": storage.models.bucket_name},
+            ),
+        )
+        config = sagemaker.CfnEndpointConfig(
+            self, f"{capacity.kind}Config", production_variants=[_build_production_variant(model, capacity)]
+        )
+        endpoint = sagemaker.CfnEndpoint(
+            self, f"{capacity.kind}Endpoint", endpoint_config_name=config.attr_endpoint_config_name
+        )
+        self.resource = endpoint
+        self.name = endpoint.attr_endpoint_name
+        self.arn = endpoint.ref
+
+    def _create_role(
+        self,
+        task: str | None,
+        storage: Storage,
+        asset: assets.Asset | None,
+        repository_arn: str,
+        rows: tuple[Rows, ...],
+    ) -> iam.Role:
+        """Create the container's role, which gets `rows`, and reads `asset` and a `task`'s models, or else all tasks' served files."""
+        first = [] if asset is None else [asset.bucket.arn_for_objects(asset.s3_object_key)]
+        shared = (key_patterns.SERVED, *(f"{key_patterns.MODELS}/{name}" for name in READABLE_FILES))
+        return SageMakerRole(
+            self,
+            "Container",
+            access=Access(
+                models=Objects(reads=shared if task is None else (f"models/{task}/*",)),
+                state_table=rows,
+            ),
+            storage=storage,
+            repository_arn=repository_arn,
+            log_groups=LOG_GROUPS,
+            namespace=NAMESPACE,
+            more=[iam.PolicyStatement(actions=["s3:GetObject"], resources=[arn]) for arn in first],
+        ).role
+
+
+def _build_production_variant(
+    model: sagemaker.CfnModel, capacity: Capacity
+) -> sagemaker.CfnEndpointConfig.ProductionVariantProperty:
+    """Return the only variant of an endpoint."""
+    if capacity.instance_type is not None:
+        return sagemaker.CfnEndpointConfig.ProductionVariantProperty(
+            variant_name=VARIANT,
+            model_name=model.attr_model_name,
+            initial_variant_weight=1,
+            initial_instance_count=1,
+            instance_type=capacity.instance_type,
+        )
+    return sagemaker.CfnEndpointConfig.ProductionVariantProperty(
+        variant_name=VARIANT,
+        model_name=model.attr_model_name,
+        initial_variant_weight=1,
+        serverless_config=sagemaker.CfnEndpointConfig.ServerlessConfigProperty(
+            memory_size_in_mb=capacity.memory_mb, max_concurrency=capacity.max_concurrency
+        ),
+    )

@@ -1,0 +1,82 @@
+"""The SageMaker job that trains at a site instead of a Lambda function: its image, its role, and the request that starts it."""
+
+import math
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from aws_cdk import Aws
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_s3 as s3
+from constructs import Construct
+
+from edgetrain.clients.shared import layout
+from edgetrain.contracts import SitePolicy
+from edgetrain.contracts.sites.hyperparameters import policy_parts
+from edgetrain.deployment.constructs.container_image import ContainerImage
+from edgetrain.deployment.constructs.network import JOB_VPC_ACTIONS, Network
+from edgetrain.deployment.constructs.sagemaker_role import JOBS_LOG_GROUP, SageMakerRole
+
+#: The Dockerfile's target, and the beginning of the jobs' names.
+TARGET, JOB_PREFIX = "site", "edgetrain-site-"
+
+
+class SiteTrainingJob(Construct):
+    """Creates `role`, with `grants` and what SageMaker itself needs. `context` is the image's build context."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        policy: SitePolicy,
+        context: Path,
+        bucket: s3.IBucket,
+        network: Network,
+        grants: Sequence[iam.PolicyStatement],
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self._policy, self._bucket, self._network = policy, bucket, network
+        self._image = ContainerImage.build(self, context, TARGET)
+        self.role = SageMakerRole(
+            self,
+            "Job",
+            repository_arn=self._image.repository_arn,
+            log_groups=f"{JOBS_LOG_GROUP}*",
+            namespace=JOBS_LOG_GROUP,
+            more=[*grants, iam.PolicyStatement(actions=[*JOB_VPC_ACTIONS], resources=["*"])],
+        ).role
+
+    def build_state_fields(self, step: str, seconds: int | str) -> dict[str, Any]:
+        """Return the fields of a state that runs `step` as a job, for the attempt that the state's input names.
+
+        `seconds` is the time limit: a number, or a JSONPath to one.
+        """
+        is_path, network = isinstance(seconds, str), self._network
+        parameters = {
+            "TrainingJobName.$": f"States.Format('{JOB_PREFIX}{{}}-{step}', $.attempt)",
+            "AlgorithmSpecification": {"TrainingImage": self._image.uri, "TrainingInputMode": "File"},
+            "RoleArn": self.role.role_arn,
+            "HyperParameters": {"step": step, "attempt.$": "$.attempt", **policy_parts(self._policy)},
+            # Without a region boto3 would call S3 in us-east-1, which the VPC's endpoint does not reach.
+            "Environment": {"SITE_BUCKET": self._bucket.bucket_name, "AWS_DEFAULT_REGION": Aws.REGION},
+            # SageMaker requires an output path. The job writes no files to it.
+            "OutputDataConfig": {"S3OutputPath": self._bucket.s3_url_for_object(f"{layout.OUTBOX}jobs")},
+            "ResourceConfig": {
+                "InstanceCount": 1,
+                "InstanceType": self._policy.instance_type,
+                "VolumeSizeInGB": math.ceil(self._policy.disk_mb / 1024),
+            },
+            "VpcConfig": {
+                "Subnets": [subnet.subnet_id for subnet in network.vpc.isolated_subnets],
+                "SecurityGroupIds": [network.security_group.security_group_id],
+            },
+            "StoppingCondition": {"MaxRuntimeInSeconds.$" if is_path else "MaxRuntimeInSeconds": seconds},
+        }
+        # The state's own limit also covers the wait for an instance, which SageMaker's does not.
+        return {
+            "Parameters": parameters,
+            "TimeoutSecondsPath" if is_path else "TimeoutSeconds": seconds,
+            "ResultSelector": {"status.$": "$.TrainingJobStatus"},
+            "ResultPath": "$.job",
+        }

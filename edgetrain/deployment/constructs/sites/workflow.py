@@ -1,0 +1,142 @@
+"""A site's state machine: ask for work, train, and send the result; after a run's last round, also compare models.
+
+Its definition contains the site's policy.
+"""
+
+import json
+from typing import Final
+
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_stepfunctions as sfn
+from aws_cdk import aws_stepfunctions_tasks as tasks
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.contracts import SitePolicy
+from edgetrain.deployment.constructs.access import (
+    NO_RESOURCE_REASON,
+    STATE_MACHINE_TRACES_AND_LOGS,
+    allow_without_resource,
+)
+from edgetrain.deployment.constructs.delivered_logs import create_vended_log_group
+from edgetrain.deployment.constructs.invocation import create_invoke_state
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.nag import acknowledge_resources
+from edgetrain.deployment.constructs.retries import INSTANCE_QUOTA_RETRIERS, TRANSFER_RETRIERS
+from edgetrain.deployment.constructs.sites.job import JOB_PREFIX, SiteTrainingJob
+from edgetrain.deployment.constructs.training_job import (
+    acknowledge_jobs,
+    build_job_grants,
+    create_job_state,
+    wait_for_instance,
+)
+
+ATTEMPT: Final = {"attempt": "$.attempt"}
+WorkState = tasks.LambdaInvoke | sfn.CustomState
+
+
+class SiteWorkflow(Construct):
+    """The state machine, its role and its log group. The states pass on only the name of an attempt."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        policy: SitePolicy,
+        courier: LeastPrivilegeFunction,
+        train: LeastPrivilegeFunction | SiteTrainingJob,
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self._policy, self._courier, self._train = json.loads(policy.as_deployed()), courier, train
+        functions = [one.function.function_arn for one in (courier, train) if isinstance(one, LeastPrivilegeFunction)]
+        grants = [iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=functions)]
+        if isinstance(train, SiteTrainingJob):
+            grants += build_job_grants(self, train.role, JOB_PREFIX)
+        role = iam.Role(
+            self,
+            "Role",
+            assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
+            inline_policies={
+                "Grants": iam.PolicyDocument(
+                    statements=[*grants, allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS)]
+                )
+            },
+        )
+        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
+        if isinstance(train, SiteTrainingJob):
+            acknowledge_jobs(role, JOB_PREFIX)
+        self.state_machine = sfn.StateMachine(
+            self,
+            "SiteWork",
+            comment="One piece of a site's work: ask for it, do it, and send what the policy allows.",
+            definition_body=sfn.DefinitionBody.from_chainable(self._build_definition()),
+            role=role.without_policy_updates(),
+            tracing_enabled=True,
+            logs=sfn.LogOptions(
+                # Not "states": `FederatedTraining` in the same stack has that name.
+                destination=create_vended_log_group(self, "Logs", service="site", key=None),
+                level=sfn.LogLevel.ALL,
+            ),
+        )
+
+    def _build_definition(self) -> sfn.IChainable:
+        """Build a site's state machine: ask for work, do it, send the result, and compare after the last round. A trial only reads data."""
+        failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
+        ask = self._create_transfer_state("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
+        send = self._create_transfer_state("Send", ATTEMPT, failed, keeps_reply=False)
+        training, compare = self._create_work_states(send)
+        for state in training:
+            # Send finds no result, and says that the work has failed. The error's text does not reach it.
+            state.add_catch(send, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
+            state.next(send)
+        done = sfn.Succeed(self, "Done")
+        compares = sfn.Choice(self, "LastRound?")
+        compares.when(sfn.Condition.boolean_equals("$.compares", True), compare.next(done)).otherwise(done)
+        send.next(compares)
+        has_work = sfn.Choice(self, "Work?").when(sfn.Condition.is_present("$.attempt"), training[0])
+        # Only the owner can start an execution with an attempt: SiteWake passes on only a run's id.
+        is_trial = sfn.Choice(self, "Trial?").when(
+            sfn.Condition.is_present("$.attempt"), self._create_read_state().next(done)
+        )
+        return is_trial.otherwise(ask.next(has_work.otherwise(done)))
+
+    def _create_transfer_state(
+        self, state: str, request: dict[str, str], failed: sfn.Fail, *, keeps_reply: bool
+    ) -> tasks.LambdaInvoke:
+        """Create a state that invokes SiteCourier. If all retries fail, the failure is reported, so that the round does not wait."""
+        step, fail_step = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
+        task = create_invoke_state(
+            self, state, self._courier, request, retriers=TRANSFER_RETRIERS, keeps_reply=keeps_reply, constants=step
+        )
+        report_failure = create_invoke_state(
+            self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=fail_step
+        )
+        task.add_catch(report_failure.next(failed), errors=[sfn.Errors.ALL], result_path="$.failure")
+        return task
+
+    def _create_read_state(self) -> WorkState:
+        """Create the state of an owner's trial, which only opens the data with the role that trains."""
+        if isinstance(self._train, LeastPrivilegeFunction):
+            return self._create_function_state(self._train, "Read", "read")
+        return create_job_state(self, "Read", self._train.build_state_fields("read", limits.SITE_JOB_SECONDS))
+
+    def _create_work_states(self, send: sfn.IChainable) -> tuple[list[WorkState], WorkState]:
+        """Create the states that read data. Return those that train, with the entry state first, and the one that compares models."""
+        train = self._train
+        if isinstance(train, LeastPrivilegeFunction):
+            return [self._create_function_state(train, "Train", "work")], self._create_function_state(
+                train, "Compare", "compare"
+            )
+        work = train.build_state_fields("work", "$.seconds")
+        first = create_job_state(self, "Train", work)
+        later = create_job_state(self, "TrainWhenFree", work, INSTANCE_QUOTA_RETRIERS)
+        wait_for_instance(self, first, later=later, never=send)
+        # No ticket waits for a comparison, which trains all of the run's rounds again.
+        compare = train.build_state_fields("compare", limits.SITE_JOB_SECONDS + limits.SITE_JOB_SLACK_SECONDS)
+        return [first, later], create_job_state(self, "Compare", compare, INSTANCE_QUOTA_RETRIERS)
+
+    def _create_function_state(self, function: LeastPrivilegeFunction, state: str, step: str) -> tasks.LambdaInvoke:
+        """Create a state that invokes `function` for one `step` of the attempt, with the site's policy, and discards its reply."""
+        constants = {"step": step, "policy": self._policy}
+        return create_invoke_state(self, state, function, ATTEMPT, keeps_reply=False, constants=constants)

@@ -1,0 +1,84 @@
+"""The functions of a state machine's states: a specification for each, and the functions that are created from them."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import Duration
+from aws_cdk import aws_lambda as lambda_
+from constructs import Construct
+
+from edgetrain.common.grants import Access
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.network import Network
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.targets import Target
+
+SMALL_MB: Final = 512
+
+
+@dataclass(frozen=True, kw_only=True)
+class StateSpec:
+    """The needs of one state's function.
+
+    In `access`, a write-once object also needs the permission to read, because a put that finds the object reads it. `runs_models` adds
+    the layers for inference and images, and `counts_privacy` the layer for privacy accounting. `environment` is added to the variables
+    that name the buckets and the state table. With `writes_model_files`, /tmp is as large as the memory, through which the files pass.
+    """
+
+    access: Access
+    memory_mb: int = SMALL_MB
+    timeout_seconds: int = 60
+    runs_models: bool = False
+    counts_privacy: bool = False
+    writes_model_files: bool = False
+    environment: Mapping[str, str] = field(default_factory=dict)
+
+
+def create_state_functions(
+    scope: Construct,
+    states: Mapping[str, StateSpec],
+    *,
+    target: Target,
+    layers: Layers,
+    storage: Storage,
+    lambdas: Path,
+    network: Network | None = None,
+) -> dict[str, LeastPrivilegeFunction]:
+    """Create a Lambda function for each entry of `states`, and return them by the state's name."""
+    # A name grants nothing: the function's role determines which of the stores it may use.
+    stores = {
+        "DATA_BUCKET": storage.data.bucket_name,
+        "RUNS_BUCKET": storage.runs.bucket_name,
+        "MODELS_BUCKET": storage.models.bucket_name,
+        "LEDGER_TABLE": storage.state_table.table_name,
+    }
+    accounting = layers.select_layers("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
+
+    def choose_layers(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
+        if spec.counts_privacy:
+            return accounting
+        # Clients augment images, and a live detector gets test images of another size.
+        return layers.select_layers("runtime", "pictures") if spec.runs_models else layers.plain
+
+    return {
+        state: LeastPrivilegeFunction(
+            scope,
+            f"{state}Function",
+            kind="state",
+            name=state,
+            target=target,
+            layers=choose_layers(spec),
+            access=spec.access,
+            storage=storage,
+            environment={**stores, **spec.environment},
+            memory_mb=spec.memory_mb,
+            disk_mb=spec.memory_mb if spec.writes_model_files else None,
+            timeout=Duration.seconds(spec.timeout_seconds),
+            lambdas=lambdas,
+            network=network,
+        )
+        for state, spec in states.items()
+    }

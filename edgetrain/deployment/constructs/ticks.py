@@ -1,0 +1,60 @@
+"""Ticks: functions that a rule calls each minute, and that keep all their state in the state table (ADR 86)."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import CfnOutput, Duration
+from aws_cdk import aws_events as events
+from aws_cdk import aws_events_targets as targets
+from aws_cdk import aws_iam as iam
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.common.grants import Access
+from edgetrain.common.layer_names import Extra
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.targets import Target
+
+TIMEOUT: Final = Duration.minutes(5)
+
+
+def create_tick(
+    scope: Construct,
+    name: str,
+    *,
+    access: Access,
+    environment: Mapping[str, str],
+    grants: Sequence[iam.PolicyStatement] = (),
+    extras: Sequence[Extra] = (),
+    storage: Storage,
+    target: Target,
+    layers: Layers,
+    lambdas: Path,
+    output: str | None = None,
+) -> LeastPrivilegeFunction:
+    """Create the function `name`, the rule that calls it with `{}`, and the stack's output `<output or name>Function`."""
+    tick = LeastPrivilegeFunction(
+        scope,
+        f"{name}Function",
+        kind="tick",
+        name=name,
+        target=target,
+        layers=layers.select_layers(*extras),
+        access=access,
+        grants=grants,
+        storage=storage,
+        environment=environment,
+        memory_mb=limits.TICK_MEMORY_MB,
+        timeout=TIMEOUT,
+        lambdas=lambdas,
+        is_traced=False,
+    )
+    call = targets.LambdaFunction(tick.function, event=events.RuleTargetInput.from_object({}))
+    every = events.Schedule.rate(Duration.seconds(limits.TICK_SECONDS))
+    events.Rule(scope, f"{name}Tick", schedule=every, targets=[call])
+    named = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
+    named.override_logical_id(f"{output or name}Function")
+    return tick

@@ -1,0 +1,74 @@
+"""The expiry of updates without noise: a function and its schedule.
+
+A lifecycle rule cannot do it, because no prefix separates a round's updates from its records, and because `verify` needs the cause.
+"""
+
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import Duration
+from aws_cdk import aws_events as events
+from aws_cdk import aws_events_targets as targets
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.contracts import ExpireUpdatesRequest
+from edgetrain.deployment.constructs.layers import Layers
+from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.deployment.constructs.network import Network
+from edgetrain.deployment.constructs.state_functions import SMALL_MB
+from edgetrain.deployment.constructs.storage import Storage
+from edgetrain.deployment.targets import Target
+
+SCHEDULE_INTERVAL: Final = Duration.hours(1)
+DELETIONS: Final = "runs/*/deletions/*"
+ACCESS: Final = Access(
+    runs=Objects(
+        reads=("runs/*/run.json", DELETIONS),
+        writes=(DELETIONS,),
+        lists_versions=("runs/*/rounds/",),
+        deletes_versions=tuple(
+            f"runs/*/rounds/*/{name}"
+            for name in ("updates/*.safetensors", "tallies/*.json", "partials/*.i64", "partials/*.f64")
+        ),
+        tells_missing=False,
+    ),
+    state_table=(Rows(actions=("Query",), partitions=("RUNS",)),),
+)
+
+
+class UpdateExpiry(Construct):
+    """A scheduled function that deletes updates without noise after `days`. It cannot read them."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        days: int,
+        storage: Storage,
+        target: Target,
+        layers: Layers,
+        lambdas: Path,
+        network: Network | None,
+    ) -> None:
+        super().__init__(scope, construct_id)
+        expiring = LeastPrivilegeFunction(
+            self,
+            "ExpireUpdatesFunction",
+            kind="schedule",
+            name="ExpireUpdates",
+            target=target,
+            layers=layers.plain,
+            access=ACCESS,
+            storage=storage,
+            environment={"RUNS_BUCKET": storage.runs.bucket_name, "LEDGER_TABLE": storage.state_table.table_name},
+            memory_mb=2 * SMALL_MB,
+            timeout=Duration.seconds(limits.LAMBDA_TIMEOUT_SECONDS),
+            lambdas=lambdas,
+            network=network,
+        )
+        event = events.RuleTargetInput.from_object(ExpireUpdatesRequest(days=days).model_dump())
+        call = targets.LambdaFunction(expiring.function, event=event)
+        events.Rule(self, "Schedule", schedule=events.Schedule.rate(SCHEDULE_INTERVAL), targets=[call])

@@ -1,0 +1,51 @@
+"""The mask keeper as a Lambda function, which answers questions. Answers are never logged."""
+
+import base64
+import os
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from edgetrain.common.p256 import new_key, private_pem, read_private
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts import MIN_MASKED, KeeperQuestion, KeyQuestion, SeedsQuestion
+from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, named
+from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.federated.masking.keeper import Keeper
+from edgetrain.server.state.mask_keeper import MASKS, UNREADABLE, KeptAnswers, read_private_key
+from edgetrain.storage.rows import TableRows
+
+QUESTION: TypeAdapter[KeeperQuestion] = TypeAdapter(KeeperQuestion)
+
+
+def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[], Keeper]:
+    """Return the keeper with its key from KMS and its table. If a name is missing, the cold start fails."""
+    table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
+    rows, kms = TableRows(client("dynamodb", PATIENT), table), client("kms", PATIENT)
+    fewest = int(environment.get("KEEPER_MIN_CLIENTS", MIN_MASKED))
+
+    @cache
+    def keeper() -> Keeper:
+        key = read_private(read_private_key(rows, kms, key_id, private_pem(new_key())))
+        return Keeper(key, KeptAnswers(rows), fewest)
+
+    return keeper
+
+
+def serve_keeper(keeper: Callable[[], MaskKeeper]) -> Handler:
+    """Return the Lambda handler of a keeper, which is created at the first question."""
+    telemetry = Telemetry(Measures())
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        question = QUESTION.validate_python(event)
+        clients = 0 if isinstance(question, KeyQuestion) else len(question.seeds)
+        telemetry.logger.info("asked", extra={"question": question.question, "clients": clients})
+        if isinstance(question, KeyQuestion):
+            return keeper().terms().model_dump()
+        if isinstance(question, SeedsQuestion):
+            return {UNREADABLE: keeper().unreadable(question)}
+        return {MASKS: base64.b64encode(keeper().masks(question)).decode()}
+
+    return telemetry.observed(answer)

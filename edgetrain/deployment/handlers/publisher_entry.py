@@ -1,0 +1,44 @@
+"""Create the services that use the publisher's key. They need the layer with `cryptography`."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import Final
+
+from edgetrain.deployment.handlers.lambda_runtime import PROMPT, client, named
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.state.fleet.enrolling import Invitations
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.fleet.rollouts import Rollouts
+from edgetrain.server.state.mask_keeper import DeployedKeeper
+
+#: The mask keeper may have to start, and to create its key.
+KEEPER: Final = replace(PROMPT, read_timeout=20)
+
+
+def rollouts(stores: Stores) -> Rollouts | None:
+    """Return the roll-outs, or None if the API may not sign them; if a name is missing, the cold start fails."""
+    if not stores.can_roll_out:
+        return None
+    return Rollouts(stores.devices, stores.models, _publisher(stores), partial(datetime.now, UTC))
+
+
+def invitations(stores: Stores) -> Invitations:
+    """Return the maker of codes and invitations; if a name is missing, the cold start fails."""
+    account, api = named(stores.environment, "OPERATOR_ACCOUNT", "API_URL")
+    function = stores.environment.get("MASK_KEEPER")
+    keeper = DeployedKeeper(client("lambda", KEEPER), function) if function else None
+    return Invitations(
+        devices=stores.devices,
+        sites=stores.sites,
+        publisher=_publisher(stores),
+        keeper=keeper,
+        keeper_account=None if keeper is None else keeper.account,
+        operator=account,
+        api=api,
+    )
+
+
+def _publisher(stores: Stores) -> Publisher:
+    key_id = stores.variable("PUBLISHER_KEY")
+    return Publisher(stores.client("kms"), key_id)

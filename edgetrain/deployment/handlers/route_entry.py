@@ -1,0 +1,160 @@
+"""Adapt API Gateway's events to routes."""
+
+import base64
+import binascii
+import json
+import os
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any, Final
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts import Contract
+from edgetrain.deployment.handlers.lambda_runtime import PROMPT, Handler, Telemetry, client
+from edgetrain.errors import PictureInvalid, RequestRefused, ServiceBusy, TokenRefused, TransientError
+from edgetrain.server.api.http import CHANGES_TABLE, NO_STORE, OF_SITES, Request, Response
+from edgetrain.server.api.messages import ErrorReply, Problem
+from edgetrain.server.api.refusals import status_of
+
+Route = Callable[[Request], Response]
+
+JSON: Final = "application/json"
+
+
+def serve_route(route: Route, measures: Measures | None = None) -> Handler:
+    """Wrap a route in a Lambda handler for an HTTP API's events (payload 2.0).
+
+    Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error. The log has the route,
+    the status and the code, but nothing that the caller sent. `measures` collects the route's metrics, if it has any. A function with
+    the variable `CHANGES_TABLE` records who calls it.
+    """
+    telemetry = Telemetry(measures or Measures())
+    logger = telemetry.logger
+    if table := os.environ.get(CHANGES_TABLE):
+        route = _recorded(route, table, lambda: logger.exception("the result of a change was not recorded"))
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        code = None
+        try:
+            response = route(request_of(event))
+        except RequestRefused as error:
+            code, response = error.code, refusal(error.code, str(error), retry_after=error.retry_after)
+            response = replace(response, headers={**response.headers, **error.headers})
+        except PictureInvalid as error:
+            code, response = error.code, refusal(error.code, str(error))
+        except ServiceBusy as error:
+            logger.warning("a service is away", exc_info=True)
+            code, response = error.code, refusal(error.code, str(error), retry_after=error.retry_after)
+        except (TransientError, ClientError, BotoCoreError):
+            logger.exception("a service failed")
+            code = "storage_unavailable"
+            response = refusal(code, "what is stored cannot be read now", retry_after=5)
+        logger.info("answered", extra={"route": event.get("routeKey"), "status": response.status, "code": code})
+        return answer_of(response)
+
+    return telemetry.observed(answer)
+
+
+def _recorded(route: Route, table: str, failed: Callable[[], None]) -> Route:
+    """Wrap a route so that its calls go into the record of changes, as its declaration says."""
+    from edgetrain.server.api.changes.recording import Recorder
+    from edgetrain.server.api.routes import ROUTES
+    from edgetrain.server.state.changes import ChangeStore
+    from edgetrain.storage.rows import TableRows
+
+    store = ChangeStore(TableRows(client("dynamodb", PROMPT), table))
+    return partial(Recorder(store, ROUTES, time.time, failed).call, route)
+
+
+def serve_routes(**routes: Route) -> Handler:
+    """Wrap several routes that need the same grants in one handler. Their names are those of `edgetrain.server.api.routes`."""
+    from edgetrain.server.api.routes import ROUTES  # here, so that other functions start without every route's types
+
+    by_key = {
+        ROUTES[one].key: route for name, route in routes.items() for one in ROUTES.keys() & {name, f"{name}ByDevice"}
+    }
+    return serve_route(lambda request: by_key[request.route](request))
+
+
+def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
+    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0, simple answers).
+
+    The check's result reaches the route as `Request.caller`. If a service is unavailable, Lambda reports an error and the caller gets 500:
+    a caller is not refused just because the state table did not answer.
+    """
+    telemetry = Telemetry(Measures())
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        try:
+            caller = authorise((event.get("identitySource") or [""])[0])
+        except TokenRefused as error:
+            telemetry.logger.info("refused", extra={"route": event.get("routeKey"), "reason": str(error)})
+            return {"isAuthorized": False}
+        return {"isAuthorized": True, "context": dict(caller)}
+
+    return telemetry.observed(answer)
+
+
+def request_of(event: Mapping[str, Any]) -> Request:
+    """Convert an event into a request.
+
+    Raises:
+        RequestRefused: the body is marked as base64 but is not, or a site calls a route for devices.
+    """
+    caller = event.get("requestContext", {}).get("authorizer", {}).get("lambda") or {}
+    if "site" in caller and OF_SITES not in event.get("routeKey", ""):
+        raise RequestRefused(f"this route is for devices: a site has the routes below {OF_SITES}", code="not_a_device")
+    body = event.get("body") or ""
+    if event.get("isBase64Encoded"):
+        try:
+            content = base64.b64decode(body, validate=True)
+        except binascii.Error as error:  # API Gateway never sends this, but others may invoke the function
+            raise RequestRefused("the event's body is not base64", code="body_invalid") from error
+    else:
+        # text that is not valid UTF-8 is refused by its reader
+        content = str(body).encode("utf-8", errors="surrogatepass")
+    return Request(
+        headers={str(name).lower(): str(value) for name, value in (event.get("headers") or {}).items()},
+        query=event.get("rawQueryString") or "",
+        path=event.get("pathParameters") or {},
+        body=content,
+        caller=caller,
+        claims=_claims(event),
+        route=event.get("routeKey", ""),
+    )
+
+
+def refusal(code: str, message: str, *, retry_after: int | None = None) -> Response:
+    """Return one of the application's errors as a response."""
+    headers = {"Cache-Control": NO_STORE}
+    if retry_after is not None:
+        headers["Retry-After"] = str(retry_after)
+    return Response(status_of(code), ErrorReply(error=Problem(code=code, message=message)), headers)
+
+
+def answer_of(response: Response) -> dict[str, Any]:
+    """Convert a response into API Gateway's format."""
+    headers = {"X-Content-Type-Options": "nosniff", **response.headers}
+    answer: dict[str, Any] = {"statusCode": response.status, "headers": headers, "isBase64Encoded": False}
+    if response.body is not None:
+        answer["body"] = _json(response.body)
+        headers["Content-Type"] = JSON
+    return answer
+
+
+def _claims(event: Mapping[str, Any]) -> Mapping[str, str]:
+    """Return the claims from the JWT authoriser; an empty mapping if the route needs no token."""
+    authorizer = event.get("requestContext", {}).get("authorizer") or {}
+    return authorizer.get("jwt", {}).get("claims") or {}
+
+
+def _json(body: Any) -> str:
+    if isinstance(body, bytes):
+        return body.decode("utf-8")
+    if isinstance(body, Contract):
+        return body.model_dump_json()
+    return json.dumps(body, allow_nan=False, separators=(",", ":"))

@@ -1,0 +1,22 @@
+"""Create the services of RunSchedules from its environment."""
+
+import json
+
+from edgetrain.deployment.handlers.stores import Stores
+from edgetrain.server.operations.schedules.services import CentralServices, EdgeServices, Services
+from edgetrain.server.state.central.jobs import SageMakerJobs
+from edgetrain.storage.executions import StepFunctionsExecutions
+
+
+def connect_services(stores: Stores) -> Services:
+    """Return the services of the function's stack; if a name is missing, the cold start fails."""
+    if (instance_type := stores.environment.get("TRAINING_INSTANCE_TYPE")) is not None:
+        deployed_input = json.loads(stores.variable("RETRAIN_INPUT"))
+        return CentralServices(stores, SageMakerJobs(stores.client("sagemaker")), instance_type, deployed_input)
+    from edgetrain.deployment.handlers.publisher_entry import (
+        rollouts,
+    )  # only this stack's function has the layer for it
+
+    machine, signer = stores.variable("PROMOTION_ARN"), rollouts(stores)
+    promotions = StepFunctionsExecutions(stores.client("stepfunctions"), machine)
+    return EdgeServices(stores, promotions, None if signer is None else signer.roll_out)

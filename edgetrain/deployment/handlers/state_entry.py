@@ -1,0 +1,172 @@
+"""Adapt a state's events to steps, and create the stores that steps use."""
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, Final, TypeVar
+
+import boto3
+from botocore.exceptions import ClientError
+
+from edgetrain import limits
+from edgetrain.common.architectures import this_architecture
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts import Contract
+from edgetrain.deployment.handlers.descriptions import new_session
+from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, endpoint_names, named
+from edgetrain.errors import KeyUnusable
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.mask_keeper import DeployedKeeper
+from edgetrain.server.state.privacy_budgets import Describe
+from edgetrain.server.state.sessions import RoleSessions, acting, shared_session
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.server.state.waiting import StepFunctionsTasks
+from edgetrain.storage.aws_clients import create_client
+from edgetrain.storage.executions import StepFunctionsExecutions
+from edgetrain.storage.failures import is_about_key, message_of
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
+
+Request = TypeVar("Request", bound=Contract)
+
+STORES = ("DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
+#: The mask keeper may take as long as a function can, after its cold start. Its connection is silent meanwhile.
+SUMMING: Final = replace(PATIENT, read_timeout=limits.LAMBDA_TIMEOUT_SECONDS + 60, tcp_keepalive=True)
+KEY_REMEDY: Final = (
+    "the key has to be enabled, and its policy has to admit this role or the account. For the construct's data_bucket, name a key of "
+    "another account with Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
+)
+#: A function's process runs only one state, so `serve_state` publishes all metrics that its step records here.
+MEASURES = Measures()
+
+
+def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
+    """Return the stores that the function's environment names; if a name is missing, the cold start fails.
+
+    Raises:
+        RuntimeError: a variable is missing.
+    """
+    stores = _stores(named(environment, *STORES), client("s3", PATIENT), client("dynamodb", PATIENT))
+    if "CLIENT_MEMORY_MB" in environment:
+        sizes = named(environment, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB")
+        stores = replace(stores, memory=FunctionMemory(*map(int, sizes)))
+    keeper = environment.get("MASK_KEEPER")
+    return replace(stores, keeper=DeployedKeeper(client("lambda", SUMMING), keeper)) if keeper else stores
+
+
+def runs_and_state_table(environment: Mapping[str, str] = os.environ) -> tuple[S3ObjectStore, DynamoStateTable]:
+    """Return RunsBucket and the state table, for a function that has no other store. Raises as `round_stores` does."""
+    runs, table = named(environment, "RUNS_BUCKET", "LEDGER_TABLE")
+    return S3ObjectStore(client("s3", PATIENT), runs), DynamoStateTable(client("dynamodb", PATIENT), table)
+
+
+def promotions(environment: Mapping[str, str] = os.environ) -> Promotions:
+    """Return the promotions of versions in `MODELS_BUCKET`."""
+    (bucket,) = named(environment, "MODELS_BUCKET")
+    return Promotions(s3=client("s3", PATIENT), bucket=bucket)
+
+
+def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
+    """Return the endpoints at which a promotion tests a version."""
+    runtime = client("sagemaker-runtime", PATIENT)
+    return SageMakerEndpoints(runtime, endpoint_names(environment), environment.get("SHARED_ENDPOINT"))
+
+
+def waiting_tasks() -> StepFunctionsTasks:
+    """Return the state machine tasks that wait for a callback."""
+    return StepFunctionsTasks(client("stepfunctions", PATIENT))
+
+
+def describe_executions() -> Describe:
+    """Return a function that finds an execution by its ARN."""
+    return StepFunctionsExecutions(client("stepfunctions", PATIENT), "").describe
+
+
+class AssumedClients:
+    """`ClientSessions` that assume the role `CLIENT_ROLE_ARN` for each client, with the client and the run as session tags."""
+
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        """Read the settings. The boto3 clients are created with the first session: not every round is evaluated on clients.
+
+        Raises:
+            RuntimeError: a variable is missing, so the cold start fails.
+        """
+        *self._names, self._role = named(environment, *STORES, "CLIENT_ROLE_ARN")
+
+    def open_stores(self, run_id: str, client: str) -> RoundStores:
+        """See `ClientSessions`. Ids contain only characters that session tags allow (`edgetrain.keys.ID_PATTERN`)."""
+        sessions, s3, dynamodb = self._shared
+        keys = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
+        return _stores(self._names, acting(s3, keys), acting(dynamodb, keys))
+
+    @cached_property
+    def _shared(self) -> tuple[RoleSessions, Any, Any]:
+        """Return the role's sessions, and the S3 and DynamoDB clients that they share."""
+        shared = boto3.Session(botocore_session=shared_session(new_session()))
+        return (
+            RoleSessions(client("sts", PATIENT), self._role),
+            create_client(shared, "s3", PATIENT),
+            create_client(shared, "dynamodb", PATIENT),
+        )
+
+
+class NoiseSeeds:
+    """Opens RunsBucket with the role `NOISE_ROLE_ARN`, the only one that may read the secret seeds of private runs."""
+
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        """Read the settings. The session is created on first use, because most runs do not need it.
+
+        Raises:
+            RuntimeError: a variable is missing, so the cold start fails.
+        """
+        self._bucket, self._role = named(environment, "RUNS_BUCKET", "NOISE_ROLE_ARN")
+
+    def __call__(self) -> S3ObjectStore:
+        """Return the bucket in a session of the role."""
+        sessions, s3 = self._shared
+        return S3ObjectStore(acting(s3, sessions.keys("noise", {})), self._bucket)
+
+    @cached_property
+    def _shared(self) -> tuple[RoleSessions, Any]:
+        shared = boto3.Session(botocore_session=shared_session(new_session()))
+        return RoleSessions(client("sts", PATIENT), self._role), create_client(shared, "s3", PATIENT)
+
+
+def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
+    data, runs, models, table = names
+    return RoundStores(
+        data=S3ObjectStore(s3, data),
+        runs=S3ObjectStore(s3, runs),
+        models=S3ObjectStore(s3, models),
+        state_table=DynamoStateTable(dynamodb, table),
+        tickets=DynamoTickets(dynamodb, table),
+        measures=MEASURES,
+        sites=SiteStore(TableRows(dynamodb, table)),
+        devices=DynamoDevices(TableRows(dynamodb, table)),
+        architecture=this_architecture(),
+    )
+
+
+def serve_state(request: type[Request], step: Callable[[Request], Contract | Mapping[str, Any]]) -> Handler:
+    """Wrap a step in a Lambda handler: parse the event as a `request`, call `step`, return its reply as JSON."""
+    telemetry = Telemetry(MEASURES)
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        try:
+            reply = step(request.model_validate(event))
+        except ClientError as error:
+            if is_about_key(error):
+                raise KeyUnusable(f"{message_of(error)}: {KEY_REMEDY}") from error
+            raise
+        answered = reply.model_dump(mode="json") if isinstance(reply, Contract) else dict(reply)
+        telemetry.logger.info("done", extra={"reply": answered})
+        return answered
+
+    return telemetry.observed(answer)

@@ -1,0 +1,188 @@
+"""The stores and settings that the environment of a route's function names."""
+
+import json
+import os
+import threading
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, Final
+
+from edgetrain.deployment.handlers.lambda_runtime import PROMPT, client, endpoint_names, named
+from edgetrain.server.api.messages import Labels
+from edgetrain.server.api.models.catalogue import Catalogue
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.runs.status import Runs
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.feedback import FeedbackStore
+from edgetrain.server.state.central.incoming_images import S3ImageStore
+from edgetrain.server.state.changes import ChangeStore
+from edgetrain.server.state.fleet.devices import DynamoDevices
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.state_table import DynamoStateTable
+from edgetrain.server.state.waiting import StepFunctionsTasks
+from edgetrain.storage.executions import Execution, StepFunctionsExecutions
+from edgetrain.storage.rows import TableRows
+from edgetrain.storage.s3 import S3ObjectStore
+
+#: An endpoint may use all of the time that the caller waits.
+ENDPOINT: Final = replace(PROMPT, read_timeout=25)
+
+
+class Stores:
+    """Creates each store on first use, so a function needs only the variables of those that it uses.
+
+    A store whose variable is missing raises `RuntimeError`. Handlers take their stores on import, so that the cold start fails.
+    """
+
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        self.environment = environment
+        self._clients: dict[str, Any] = {}
+        self._creating = threading.Lock()  # boto3's sessions are not thread-safe
+
+    def variable(self, name: str) -> str:
+        """Return a variable of the environment."""
+        return named(self.environment, name)[0]
+
+    def client(self, service: str) -> Any:
+        """Return a service's boto3 client, which all stores share."""
+        with self._creating:
+            if service not in self._clients:
+                self._clients[service] = client(service, ENDPOINT if service == "sagemaker-runtime" else PROMPT)
+            return self._clients[service]
+
+    @cached_property
+    def data(self) -> S3ObjectStore:
+        return self._bucket("DATA_BUCKET")
+
+    @cached_property
+    def runs(self) -> S3ObjectStore:
+        return self._bucket("RUNS_BUCKET")
+
+    @cached_property
+    def models(self) -> S3ObjectStore:
+        return self._bucket("MODELS_BUCKET")
+
+    @cached_property
+    def images(self) -> S3ImageStore | None:
+        """Return the store for incoming images, or None if the deployment does not store them."""
+        bucket = self.environment.get("PICTURES_BUCKET")
+        return S3ImageStore(self.client("s3"), bucket) if bucket else None
+
+    @cached_property
+    def state_table(self) -> DynamoStateTable:
+        return DynamoStateTable(*self._table())
+
+    @cached_property
+    def tickets(self) -> DynamoTickets:
+        return DynamoTickets(*self._table())
+
+    @cached_property
+    def devices(self) -> DynamoDevices:
+        return DynamoDevices(TableRows(*self._table()))
+
+    @cached_property
+    def monitoring(self) -> MonitoringStore:
+        return self.devices.monitoring
+
+    @cached_property
+    def schedules(self) -> ScheduleStore:
+        return ScheduleStore(TableRows(*self._table()))
+
+    @cached_property
+    def sites(self) -> SiteStore:
+        return SiteStore(TableRows(*self._table()))
+
+    @cached_property
+    def changes(self) -> ChangeStore:
+        return ChangeStore(TableRows(*self._table()))
+
+    @cached_property
+    def feedback(self) -> FeedbackStore:
+        data = self.data
+        return FeedbackStore(*self._table(), data)
+
+    @cached_property
+    def executions(self) -> StepFunctionsExecutions:
+        machine = self.variable("STATE_MACHINE_ARN")
+        return StepFunctionsExecutions(self.client("stepfunctions"), machine)
+
+    @cached_property
+    def describe_execution(self) -> Callable[[str], Execution | None]:
+        """Return a function that finds an execution by its ARN, for a function that does not know the state machine."""
+        return StepFunctionsExecutions(self.client("stepfunctions"), "").describe
+
+    @cached_property
+    def waiting(self) -> StepFunctionsTasks:
+        return StepFunctionsTasks(self.client("stepfunctions"))
+
+    @cached_property
+    def endpoints(self) -> SageMakerEndpoints:
+        names = endpoint_names(self.environment)
+        return SageMakerEndpoints(self.client("sagemaker-runtime"), names, self.environment.get("SHARED_ENDPOINT"))
+
+    @cached_property
+    def catalogue(self) -> Catalogue:
+        """Return the published versions."""
+        return Catalogue(self.models)
+
+    @cached_property
+    def rounds(self) -> Rounds:
+        """Return the services for clients that train."""
+        return Rounds(
+            runs=self.runs,
+            models=self.models,
+            tickets=self.tickets,
+            waiting=self.waiting,
+            now=time.time,
+            idle_seconds=self.idle_seconds,
+        )
+
+    @property
+    def idle_seconds(self) -> int | None:
+        """Return the pause of idle devices, if the deployment fixes it."""
+        return int(self.environment.get("IDLE_POLL_SECONDS", 0)) or None
+
+    @cached_property
+    def watched_runs(self) -> Runs:
+        """Return the runs with their status."""
+        return Runs(self.state_table, self.executions)
+
+    @cached_property
+    def watched_rounds(self) -> WatchedRounds:
+        """Return the rounds of all runs."""
+        return WatchedRounds(self.runs, self.state_table, self.tickets, self.sites)
+
+    @cached_property
+    def first_versions(self) -> Mapping[str, int | None]:
+        """Return the version, if any, that each task's endpoint serves before a promotion."""
+        parsed: dict[str, int | None] = json.loads(self.variable("FIRST_VERSIONS"))
+        return parsed
+
+    @cached_property
+    def first_labels(self) -> tuple[Labels, ...]:
+        """Return the labels of the models that come with the endpoints."""
+        return tuple(map(Labels.model_validate, json.loads(self.variable("FIRST_LABELS"))))
+
+    @cached_property
+    def can_roll_out(self) -> bool:
+        """Return whether the deployment lets the API sign roll-outs."""
+        return self.variable("API_ROLLOUTS") == "yes"
+
+    @property
+    def has_endpoints(self) -> bool:
+        """Return whether the deployment has endpoints. If it has any, it has the shared one."""
+        return "SHARED_ENDPOINT" in self.environment
+
+    def _bucket(self, variable: str) -> S3ObjectStore:
+        bucket = self.variable(variable)
+        return S3ObjectStore(self.client("s3"), bucket)
+
+    def _table(self) -> tuple[Any, str]:
+        table = self.variable("LEDGER_TABLE")
+        return self.client("dynamodb"), table

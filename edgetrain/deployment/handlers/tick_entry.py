@@ -1,0 +1,18 @@
+"""Adapt the calls of a rule, each minute, to a step of `edgetrain.server.operations`."""
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Any
+
+from edgetrain.common.telemetry import Measures
+from edgetrain.deployment.handlers.lambda_runtime import Handler, Telemetry
+
+
+def serve_tick(step: Callable[[dict[str, Any], datetime], None], measures: Measures | None = None) -> Handler:
+    """Wrap a step, which takes the event and the time, in a Lambda handler. An idle tick writes no log line and no metric."""
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        step(event, datetime.now(UTC))
+        return {}
+
+    return Telemetry(measures or Measures(), counts_cold_start=False).observed(answer)

@@ -1,0 +1,65 @@
+"""Say in words what has changed in a source's or a fleet's input and answers."""
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.contracts.drift import RARE, Drift, HistogramDifference, Place
+from edgetrain.federated.fleet.drift import CHANGED, FleetDrift
+
+BLIND_SPOT: Final = "Counts cannot see labels that change their meaning: only an evaluation on new labels can"
+
+
+def describe_drift(drift: Drift) -> str:
+    """Return a day's judgement as the rest of a sentence after a singular subject, such as "has changed: …", without a full stop."""
+    if drift.state == "outside" and drift.outside is not None:
+        share = _describe_share(drift.outside, drift.answers)
+        return f"gets input far outside the training data: {share}, and nearly always in training"
+    if drift.state == "changed" and drift.from_baseline is not None:
+        usual = _format_share(drift.from_baseline.usual_share)
+        return f"has changed: {_describe_share(drift.from_baseline, drift.answers)}, usually {usual}"
+    if drift.state == "differs" and drift.from_reference is not None:
+        share = _describe_share(drift.from_reference, drift.answers)
+        usual = _format_share(drift.from_reference.usual_share)
+        return f"differs from the test data: {share}, and in {usual} of the test examples"
+    if drift.state == "learning":
+        return f"has counted its first day, of {drift.answers:,} answers"
+    return f"is steady, over {drift.answers:,} answers"
+
+
+def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], changed: Sequence[tuple[str, Drift]]) -> str:
+    """Say whether single devices or the fleet have changed, and how. `changed` has those of the `names` that have, worst first."""
+    if place == "endpoint":
+        return f"The endpoint {describe_drift(fleet.drift)}." if names else "The endpoint has no recent counts."
+    if not names:
+        return "No device has recent counts."
+    if len(names) == 1:
+        return f"Device {names[0]} {describe_drift(fleet.drift)}."
+    if not changed or (fleet.scope == "fleet" and fleet.drift.state in CHANGED):
+        return f"The fleet of {len(names):,} devices {describe_drift(fleet.drift)}."
+    name, drift = changed[0]
+    others = "It is the only one" if len(changed) == 1 else f"Changes show on {len(changed):,}"
+    return f"Device {name} {describe_drift(drift)}. {others} of {len(names):,} devices."
+
+
+def _describe_share(difference: HistogramDifference, answers: int) -> str:
+    """Return a text such as "pressure is between 4.1 and 5.9 in 3 % of 500 answers"."""
+    subject = difference.name
+    if difference.subject in ("answer", "confidence"):
+        subject = f"the {difference.subject} for {subject}" if subject else f"the {difference.subject}"
+    return f"{subject} is {_describe_values(difference)} in {_format_share(difference.share)} of {answers:,} answers"
+
+
+def _describe_values(difference: HistogramDifference) -> str:
+    """Return the category or the range, with as many digits as tell its bounds apart."""
+    if difference.bounds is None:
+        return "a rare value" if difference.category == RARE else str(difference.category)
+    low, high = difference.bounds
+    if difference.subject == "confidence":  # its bins are of logits
+        low, high = ((1 + math.tanh(logit / 2)) / 2 for logit in (low, high))
+    decimals = 1 - math.floor(math.log10(high - low)) if 0 < high - low < math.inf else 4
+    return f"between {round(low, decimals) + 0:,.12g} and {round(high, decimals) + 0:,.12g}"
+
+
+def _format_share(share: float) -> str:
+    return f"{100 * share:.0f} %"

@@ -1,0 +1,97 @@
+"""Judge from a device's last report whether it does its job, and word the reasons."""
+
+from datetime import datetime
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import ReportRow, Rollout
+from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, Health, RefusalCause, RefusedInput
+from edgetrain.contracts.drift import DriftState, SourceRow
+from edgetrain.federated.fleet.drift import CHANGED
+from edgetrain.federated.fleet.drift_words import describe_drift
+from edgetrain.federated.fleet.rollouts import LACKS, version_for
+
+PROBLEMS: Final[dict[DeviceProblem, str]] = {
+    "disk_full": "its disk is full",
+    "disk_unwritable": "its disk cannot be written",
+    "download_failed": "the download of its version failed, and is retried",
+    "rollout_outdated": "it rejects the roll-out as older than one that it has seen: after a restored backup, roll out again",
+    "rollout_invalid": "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again",
+    "own_model": "its owner runs another version with --model",
+}
+CAUSES: Final[dict[RefusalCause, str]] = {
+    "missing_columns": "missing columns",
+    "invalid_values": "values or a shape that the version does not take",
+    "wrong_kind": "a kind of input that the version does not take",
+    "unreadable": "unreadable files or lines",
+    "camera": "no usable image from the camera",
+    "model_failed": "errors of the model",
+    "gaps": "gaps in a recording, or jumps of its clock",
+}
+
+
+def describe_cause(cause: RefusalCause, columns: tuple[str, ...]) -> str:
+    """Return why input was refused, in words."""
+    return CAUSES[cause] + (f" ({', '.join(columns)})" if columns else "")
+
+
+def is_serious(refused: RefusedInput) -> bool:
+    """Return whether so much input was refused that the device is unhealthy."""
+    return refused.count / refused.total >= limits.DEVICE_REFUSED_SHARE
+
+
+def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None = None) -> DeviceHealth:
+    """Compare a device's last report with its task's current roll-out. `source` has its drift, and `now` is in seconds since 1970."""
+    report, refused = row.report, row.report.refused
+    assigned = None if rollout is None else version_for(rollout, row.device)
+    reasons = [] if rollout is None else _list_version_faults(row, rollout, assigned)
+    reasons += [PROBLEMS[problem] for problem in report.problems]
+    reported_at, is_behind = datetime.fromisoformat(row.reported_at), assigned not in {None, report.version}
+    # Devices update before they report. Earlier ones do not say why they could not.
+    if rollout and is_behind and not reasons and reported_at > datetime.fromisoformat(rollout.changed_at):
+        reasons.append(f"it has not installed version {assigned}: its log has the reason")
+    drift, summary = _summarize_drift(source)
+    if summary is not None and drift in CHANGED:
+        reasons.append(summary)
+    health: Health = "healthy"
+    if reasons or (refused is not None and is_serious(refused)):
+        health = "unhealthy"
+    elif now - reported_at.timestamp() > limits.DEVICE_SILENT_SECONDS:
+        health = "silent"
+    elif is_behind or report.version is None:
+        health = "waiting"
+    if refused is not None:
+        cause = describe_cause(refused.cause, refused.columns)
+        reasons.append(f"it refused {refused.count:,} of {refused.total:,} recent inputs: {cause}")
+    return DeviceHealth(
+        assigned_version=assigned,
+        health=health,
+        reasons=tuple(reasons),
+        problems=report.problems,
+        refused=refused,
+        drift=drift,
+        drift_summary=summary,
+    )
+
+
+def _summarize_drift(source: SourceRow | None) -> tuple[DriftState | None, str | None]:
+    """Return the state of a device's last judged day, and its words, if the device shares counts."""
+    if source is None:
+        return None, None
+    if source.drift is None:
+        return "learning", "it is counting its first day"
+    return source.drift.state, f"it {describe_drift(source.drift)}"
+
+
+def _list_version_faults(row: ReportRow, rollout: Rollout, assigned: int | None) -> list[str]:
+    """Return why a version of this roll-out does not run. What concerned an earlier roll-out no longer counts."""
+    if assigned is not None and row.upgrade_for == assigned:
+        if row.lacks == "onnxruntime":
+            return [f"install onnxruntime on it: version {assigned} is an ONNX model"]
+        if row.lacks in LACKS:
+            return [f"upgrade Edgetrain on it: version {assigned} {LACKS[row.lacks].format('it')}"]
+        return [f"upgrade Edgetrain on it: it runs only detectors, and version {assigned} is not one"]
+    failure = row.report.failure
+    if failure is not None and rollout.has_order(failure.sequence):
+        return [f"version {failure.version} failed: {failure.reason}"]
+    return []

@@ -1,0 +1,69 @@
+"""Read the options of a roll-out in stages, and describe its progress."""
+
+from collections.abc import Iterable, Sequence
+from datetime import datetime, timedelta
+
+from edgetrain import limits
+from edgetrain.common.text.durations import format_duration, parse_duration
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.values import whole_of
+from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.errors import UsageError
+
+
+def parse_stage_plan(
+    stages: str | Sequence[int] | None, wait: str | timedelta | None = None, *, needs_counts: bool = True
+) -> StagePlan | None:
+    """Return the plan for `--stages`, `--wait` and `--without-counts`, or None without any of them.
+
+    Raises:
+        UsageError: a value is invalid, or the stages are missing.
+    """
+    if stages is None:
+        if wait is not None or not needs_counts:
+            given = "--without-counts" if wait is None else "--wait"
+            raise UsageError(f"{given} is for a roll-out in stages: add --stages 10,50,100")
+        return None
+    text = " ".join(map(str, stages)) if isinstance(stages, Iterable) and not isinstance(stages, str) else str(stages)
+    percents = [whole_of(part) or 0 for part in text.replace("%", " ").replace(",", " ").split()]
+    valid = sorted({percent for percent in percents if 1 <= percent <= 100})
+    if percents != valid or not 1 <= len(percents) <= limits.MAX_STAGES:
+        raise UsageError(
+            f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, such as 10,50,100"
+        )
+    seconds = parse_duration("1d" if wait is None else wait, "--wait")
+    if seconds > limits.MAX_STAGE_SECONDS:
+        raise UsageError(f"--wait is {wait!r}: expected at most {format_duration(limits.MAX_STAGE_SECONDS)}")
+    return StagePlan(percents=tuple(percents), wait_seconds=seconds, needs_counts=needs_counts)
+
+
+def format_stage_options(plan: StagePlan) -> str:
+    """Return the command's options that give this plan."""
+    options = f"--stages {','.join(map(str, plan.percents))} --wait {format_duration(plan.wait_seconds)}"
+    return options if plan.needs_counts else f"{options} --without-counts"
+
+
+def describe_progress(rollout: RolloutDocument) -> str | None:
+    """Return why a roll-out has halted, or how far its stages are. None if it has neither halted nor stages."""
+    stages, subject = rollout.stages, f"The roll-out of version {rollout.version} of task {rollout.task}"
+    place = "" if stages is None else f" at stage {stages.index + 1} of {len(stages.plan.percents)}"
+    if rollout.state == "HALTED":
+        options = f"--percent {rollout.percent}" if stages is None else format_stage_options(stages.plan)
+        arguments = f"{rollout.version} {options}"
+        reason = f": {rollout.halt_reason.removesuffix('.')}" if rollout.halt_reason else ""
+        back = f" Its devices return to version {rollout.previous_version}." if rollout.previous_version else ""
+        return (
+            f"{subject} has halted{place}{reason}.{back} When the cause is gone, "
+            f"run `edgetrain models rollout {rollout.task} {arguments}`."
+        )
+    if stages is None:
+        return None
+    share = f"{rollout.percent} %, {counted(rollout.chosen, 'device')}"
+    if stages.is_complete:
+        return f"{subject} has passed its last stage ({share})."
+    if rollout.percent != (planned := stages.plan.percents[stages.index]):
+        share = f"{planned} % widened to {share}"
+    if stages.waits_for:
+        return f"{subject} waits{place} ({share}): {stages.waits_for}."
+    end = datetime.fromisoformat(stages.began_at) + timedelta(seconds=stages.plan.wait_seconds)
+    return f"{subject} is{place} ({share}), which is judged after {end:%Y-%m-%d %H:%M:%S} UTC."

@@ -1,0 +1,88 @@
+"""The token that a device signs for each request: a JSON Web Token (RFC 7519) with ES256 (RFC 7518, 3.4).
+
+Only one algorithm and one format are accepted: any other header is refused before the signature is checked.
+"""
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+import jwt
+from pydantic import Field, ValidationError
+
+from edgetrain import limits
+from edgetrain.common.p256 import PrivateKey, PublicKey
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.errors import TokenRefused
+from edgetrain.federated.fleet.purposes import Purpose, new_id
+
+ALGORITHM: Final = "ES256"
+HEADER: Final = {"alg": ALGORITHM, "typ": "JWT"}
+#: Three parts in base64url without padding. The signature has 64 bytes, and only one spelling.
+SHAPE: Final = re.compile(r"[\w-]+\.[\w-]+\.[\w-]{85}[AQgw]", re.ASCII)
+#: Longest accepted token; a valid one has about 400.
+TOKEN_CHARACTERS: Final = 1_500
+
+
+class Claims(Contract):
+    """A token's claims: sender (`iss`), recipient (`aud`), validity in seconds since 1970 (`iat`, `exp`), and its own id (`jti`)."""
+
+    iss: Identifier
+    aud: str = Field(min_length=1, max_length=200)
+    iat: int = Field(ge=0)
+    exp: int = Field(ge=0)
+    jti: Identifier
+
+
+@dataclass(frozen=True)
+class Token:
+    """A parsed token that was not checked yet."""
+
+    claims: Claims
+    text: str
+
+
+def new_token(key: PrivateKey, device: str, audience: str, now: float, purpose: Purpose | None = None) -> str:
+    """Create a token that is valid for `limits.DEVICE_TOKEN_SECONDS`; without a purpose it is valid for reading and changing."""
+    start = int(now)
+    claims = Claims(iss=device, aud=audience, iat=start, exp=start + limits.DEVICE_TOKEN_SECONDS, jti=new_id(purpose))
+    return jwt.encode(claims.model_dump(), key, ALGORITHM)
+
+
+def read_token(text: str) -> Token:
+    """Parse a token, to find out whose key must have signed it.
+
+    Raises:
+        TokenRefused: it is not a device's token.
+    """
+    if len(text) > TOKEN_CHARACTERS or not SHAPE.fullmatch(text):
+        raise TokenRefused("the token is malformed: expected three parts separated by dots")
+    try:
+        parts = jwt.decode_complete(text, options={"verify_signature": False})
+        claims = Claims.model_validate(parts["payload"], strict=True)
+    except (jwt.InvalidTokenError, RecursionError, ValidationError) as error:
+        raise TokenRefused("the token cannot be read") from error
+    if parts["header"] != HEADER:
+        raise TokenRefused("the token is not signed with ES256")
+    return Token(claims, text)
+
+
+def check_token(token: Token, key: PublicKey, audience: str, now: float) -> None:
+    """Check a token for `audience` at the time `now`; the clocks may differ by `limits.DEVICE_CLOCK_SECONDS`.
+
+    Raises:
+        TokenRefused: it is signed by another key, is for another audience, has expired, is from the future, or is valid for too long.
+    """
+    try:
+        jwt.PyJWS().decode(token.text, key, [ALGORITHM])  # only the signature: the claims are checked by `now`
+    except jwt.InvalidTokenError as error:
+        raise TokenRefused("the token is not signed with the device's key") from error
+    claims = token.claims
+    if claims.aud != audience:
+        raise TokenRefused("the token is for another deployment")
+    if not 0 < claims.exp - claims.iat <= limits.DEVICE_TOKEN_SECONDS:
+        raise TokenRefused(f"the token is valid for too long: expected at most {limits.DEVICE_TOKEN_SECONDS} seconds")
+    if claims.iat > now + limits.DEVICE_CLOCK_SECONDS:
+        raise TokenRefused("the token is from the future: the device's clock is wrong")
+    if claims.exp <= now - limits.DEVICE_CLOCK_SECONDS:
+        raise TokenRefused("the token has expired")

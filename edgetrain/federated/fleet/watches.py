@@ -1,0 +1,79 @@
+"""Add a part of a source's counts to its row in the state table."""
+
+import math
+from datetime import datetime, timedelta
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts.drift import ENDPOINT, Counts, ReceivedCounts, Watch, WatchRow
+from edgetrain.federated.fleet.drift import advance_watch
+from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_grids
+
+#: The ids of so many parts are kept, to ignore one that a source repeats, or that two ticks have read.
+MAX_REMEMBERED_PARTS: Final = 100
+#: Of one source, so that the sum of a fleet's counts stays below 2**53.
+MAX_COUNT: Final = 2**40
+#: DynamoDB takes 400 KB.
+MAX_ROW_BYTES: Final = 380_000
+
+
+def add_part(
+    row: WatchRow | None, received: ReceivedCounts, reference: Counts | None, stage_began_at: str | None
+) -> WatchRow:
+    """Return a source's row with the part, and with a new judgement if it ends a day. A source with other bins starts again.
+
+    Raises:
+        ValueError: the part or the sum is too large.
+    """
+    part, at = received.part, received.received_at
+    if row is not None and part.id in row.added:
+        return row
+    added = (*(row.added if row else ()), part.id)[-MAX_REMEMBERED_PARTS:]
+    if row is None or (part.counts is not None and _has_other_grid(row.watch, part.counts)):
+        row = WatchRow(source=received.source, watch=Watch(version=part.version), updated_at=at)
+    if part.counts is not None:
+        _check_magnitudes(add_counts(row.watch.today, part.counts))
+    began_at, arrival = row.day_began_at or at, datetime.fromisoformat(at)
+    is_over = received.source == ENDPOINT and arrival - datetime.fromisoformat(began_at) >= timedelta(days=1)
+    watch = advance_watch(row.watch, part.counts, reference, ends_day=part.ends_day or is_over)
+    is_judged = watch.today is None and (part.counts or row.watch.today) is not None
+    if part.counts and stage_began_at and arrival >= datetime.fromisoformat(stage_began_at):
+        row = _add_to_stage(row, part.counts, stage_began_at)
+    times = {"day_began_at": watch.today and began_at, "judged_at": at if is_judged else row.judged_at}
+    row = row.model_copy(update={"watch": watch, "added": added, "updated_at": at, **times})
+    if (size := len(row.model_dump_json().encode())) > MAX_ROW_BYTES:
+        raise ValueError(f"the sums have {size:,} bytes: expected at most {MAX_ROW_BYTES:,}")
+    return row
+
+
+def drop_inputs(row: WatchRow) -> WatchRow:
+    """Return a row with only the histograms of answers. A large fleet's whole rows would not fit into memory."""
+    days = {name: _select_answers(counts) for name, counts in row.watch if isinstance(counts, Counts)}
+    return row.model_copy(update={"watch": row.watch.model_copy(update=days), "added": ()})
+
+
+def _select_answers(counts: Counts) -> Counts:
+    return Counts(answers=counts.answers, histograms=tuple(one for one in counts.histograms if one.subject == "answer"))
+
+
+def _has_other_grid(watch: Watch, counts: Counts) -> bool:
+    """Return whether new counts have other bins than the earlier ones, as after a device has got the version's reference."""
+    new, earlier = list_grids(counts), filter(None, (watch.today, watch.last_day, watch.baseline))
+    return any(new.get(name, grid) != grid for one in earlier for name, grid in list_grids(one).items())
+
+
+def _check_magnitudes(counts: Counts) -> None:
+    """Raise `ValueError` for numbers that would overflow when the fleet is judged."""
+    for one in counts.histograms:
+        width = compute_edge(one, limits.MAX_BIN + 2) - compute_edge(one, -limits.MAX_BIN - 1)
+        if max(one.total, one.blur) > MAX_COUNT or not math.isfinite(width):
+            raise ValueError(f"a histogram of the subject {one.subject} has too large counts or bounds")
+    if counts.answers > MAX_COUNT:
+        raise ValueError(f"a day has {counts.answers:,} answers: expected at most {MAX_COUNT:,}")
+
+
+def _add_to_stage(row: WatchRow, counts: Counts, began_at: str) -> WatchRow:
+    """Add the histograms of the answers to those of the stage that began at this time."""
+    earlier = row.stage if row.stage_began_at == began_at else None
+    stage = add_counts(earlier, _select_answers(counts))
+    return row.model_copy(update={"stage": stage, "stage_began_at": began_at})

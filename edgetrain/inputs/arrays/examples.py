@@ -1,0 +1,214 @@
+"""Examples in arrays: `x` [n, ...] and `y` [n, ...], with class numbers or names, several labels, or numbers."""
+
+import zipfile
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.contracts import Kind
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.arrays.label_arrays import classes_of_steps, numbers, several_labels
+
+FloatArray = npt.NDArray[np.float32]
+IntArray = npt.NDArray[np.int32]
+#: float32 represents all whole numbers up to here.
+EXACT: Final = 2**24
+FOR_STEPS: Final = (
+    "; for a class for each step or pixel, the task has to declare their shape (docs/tasks.md#kinds-of-tasks)"
+)
+
+
+def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
+    """Read those of the named arrays that an `.npz` file has, at least `x` and `y`. `X` is used as `x` unless both exist.
+
+    Raises:
+        DataFileInvalid: it is not such a file, contains Python objects, or lacks one of the two.
+    """
+    try:
+        with np.load(path, allow_pickle=False) as archive:
+            stored = {name.lower(): name for name in archive.files} | {name: name for name in archive.files}
+            arrays = {name: archive[stored[name]] for name in names if name in stored}
+    except (OSError, ValueError, EOFError, TypeError, AttributeError, zipfile.BadZipFile) as error:
+        reason = str(error).splitlines()[0] if str(error) else type(error).__name__
+        if "Object arrays" in reason:
+            reason = "it has Python objects; convert names to text with y.astype(str)"
+        raise DataFileInvalid(f"{path} cannot be read ({reason}): expected an .npz with arrays x and y") from error
+    if not {"x", "y"} <= arrays.keys():
+        raise DataFileInvalid(f"{path} has the arrays {', '.join(archive.files) or '(none)'}: expected x and y")
+    return arrays
+
+
+def array_names(path: Path) -> list[str]:
+    """Return the names of the arrays in an `.npz` file; none if it is not such a file, which `read_arrays` reports."""
+    try:
+        with zipfile.ZipFile(path) as archive:
+            return [name.removesuffix(".npy") for name in archive.namelist()]
+    except zipfile.BadZipFile:
+        return []
+
+
+def checked_examples(
+    where: str,
+    x: Array,
+    y: Array,
+    *,
+    shape: tuple[int, ...],
+    labels: Sequence[str],
+    x_range: tuple[float, float] | None = None,
+    kind: Kind = "classification",
+    steps: tuple[int, ...] = (),
+) -> tuple[FloatArray, Array]:
+    """Convert examples into a program's format, `x` [n, *shape] and `y` [n]. Without `labels`, any whole number from 0 is a class.
+
+    `x` may have flat rows of numbers, or additional axes of length 1; `y` may have names, be a column, or have a column for each class. If
+    several labels or numbers are learned, `y` is [n, labels]; if each step of an example has a class, it is [n, *steps].
+
+    Raises:
+        DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0, and what was expected.
+    """
+    check_form(where, x, y)
+    values = checked_inputs(where, x, shape, x_range)
+    if kind == "multilabel":
+        return values, several_labels(where, y, labels)
+    if kind == "regression":
+        return values, numbers(where, y, labels)
+    return values, classes_of_steps(where, y, labels, steps) if steps else _classes(where, y, labels)
+
+
+def checked_inputs(
+    where: str, x: Array, shape: tuple[int, ...], x_range: tuple[float, float] | None = None
+) -> FloatArray:
+    """Return `x` in the program's format, [n, *shape].
+
+    Raises:
+        DataFileInvalid: it has another shape, or a number that is not finite or is out of range.
+    """
+    values = _shaped(where, x, shape)
+    wrong = first_outside(values, x_range)
+    if wrong is not None:
+        sample, number = wrong
+        value = values[sample].flat[number]
+        raise DataFileInvalid(
+            f"{where}, sample {sample}: number {number} is {value:g}: expected {expected_number(x_range)}"
+        )
+    return values
+
+
+def check_form(where: str, x: Array, y: Array) -> None:
+    """Run the checks that need no knowledge of the task.
+
+    Raises:
+        DataFileInvalid: `x` does not contain numbers, a sample has no label, or there are no samples.
+    """
+    if x.dtype.kind not in "fiub":
+        raise DataFileInvalid(f"{where}: x has the type {x.dtype}: expected numbers")
+    if y.dtype.kind not in "fiubUS" or not y.ndim:
+        raise DataFileInvalid(f"{where}: y is {y.dtype} {list(y.shape)}: expected a label for each sample")
+    if not x.ndim or len(x) != len(y):
+        raise DataFileInvalid(
+            f"{where}: {len(x) if x.ndim else 'no'} samples in x, {len(y)} labels in y: expected the same number"
+        )
+    if not len(x):
+        raise DataFileInvalid(f"{where} has no samples: expected at least one")
+
+
+def first_outside(values: FloatArray, x_range: tuple[float, float] | None) -> tuple[int, int] | None:
+    """Return the first number that is not finite or is out of range: its sample, and its position among the sample's numbers."""
+    low, high = x_range or (-np.inf, np.inf)
+    with np.errstate(invalid="ignore"):
+        good = np.isfinite(values) & (values >= low) & (values <= high)
+    if good.all():
+        return None
+    sample, number = np.argwhere(~good.reshape(len(values), -1))[0]
+    return int(sample), int(number)
+
+
+def expected_number(x_range: tuple[float, float] | None) -> str:
+    """Describe the valid numbers, for the end of an error message."""
+    return "a finite number" if x_range is None else f"{x_range[0]:g} to {x_range[1]:g}"
+
+
+def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
+    """Reshape `x` to the program's shape, if the result is unambiguous."""
+    size = int(np.prod(shape))
+    if x[0].size != size:
+        raise DataFileInvalid(
+            f"{where}, sample 0 has {x[0].size} numbers: expected {size} ({' x '.join(map(str, shape))})"
+        )
+    sides_found, wanted = ([side for side in sides if side != 1] for sides in (x.shape[1:], shape))
+    if sides_found not in (wanted, [size]):
+        other = sorted(sides_found) == sorted(wanted)
+        raise DataFileInvalid(
+            f"{where}: x has the shape {list(x.shape)}: expected {[len(x), *shape]}"
+            + (", the same sides in another order (numpy.moveaxis)" if other else "")
+        )
+    with np.errstate(over="ignore"):  # values too large for float32 become infinite and are found later
+        values = x.astype(np.float32, copy=False)
+    if x.dtype.kind in "iu" and x.size and max(int(x.max()), -int(x.min())) > EXACT:
+        with np.errstate(invalid="ignore"):
+            rounded = np.argwhere(values.astype(x.dtype) != x)
+        if len(rounded):
+            raise DataFileInvalid(
+                f"{where}, sample {rounded[0][0]} has {x[tuple(rounded[0])]}, which float32 would round: expected whole numbers up to "
+                f'{EXACT:,}. Number ids from 0, or convert x with astype("float32") if the last digits do not matter'
+            )
+    return values.reshape(len(x), *shape)
+
+
+def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
+    """Return the samples' classes."""
+    if y.ndim > 2:
+        raise DataFileInvalid(f"{where}: y is {y.dtype} {list(y.shape)}: expected one class for each sample{FOR_STEPS}")
+    if y.ndim == 2 and y.shape[1] != 1:
+        return _from_one_hot(where, y, labels)
+    written = y.reshape(-1)
+    if written.dtype.kind == "S":
+        written = np.char.decode(written, "utf-8", "replace")
+    classes = Classes(labels)
+    numbers, wrong = classes.numbers_of(written)
+    if wrong is not None:
+        label = written[wrong].item()
+        refusal = classes.refusal(label)
+        if labels and not isinstance(label, str):  # numbers in an array are never names
+            from_one = " (classes are numbered from 0)" if label == len(labels) else ""
+            refusal = f"has label {label}: expected 0 to {len(labels) - 1}{from_one}"
+        raise DataFileInvalid(f"{where}, sample {wrong} {refusal}")
+    return numbers.astype(np.int32)
+
+
+def name_labels(y: Array, labels: Sequence[str]) -> Array:
+    """Return each sample's label as text, for `Classes.find_new`; nothing if `y` does not clearly have one class for each.
+
+    A number beyond the classes is its own name, if 0 occurs, so that the numbers cannot count from 1.
+    """
+    if y.ndim == 2 and y.shape[1] > len(labels) and y.dtype.kind in "fiub" and ((y != 0).sum(1) == 1).all():
+        names: Array = np.take([*labels, *map(str, range(len(labels), y.shape[1]))], y.argmax(1))
+        return names
+    if y.ndim and 0 < len(y) == y.size:
+        if y.dtype.kind in "US":
+            return (np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y).reshape(-1)
+        if y.dtype.kind in "fiu" and y.min() == 0 and np.isfinite(y).all() and not (y % 1).any():
+            different, rows = np.unique(y.reshape(-1), return_inverse=True)
+            return np.array([labels[at] if at < len(labels) else str(at) for at in map(int, different)])[rows]
+    return np.empty(0, str)
+
+
+def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
+    """Return the classes in an array with a column for each: 1 in the sample's own, 0 in all others."""
+    if labels and y.shape[1] != len(labels):
+        raise DataFileInvalid(
+            f"{where}: y has the shape {list(y.shape)}: expected one class for each sample, or {len(labels)} columns{FOR_STEPS}"
+        )
+    ones = (y == 1) if y.dtype.kind != "b" else y
+    wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))
+    if len(wrong):
+        raise DataFileInvalid(
+            f"{where}, sample {wrong[0]}: y is {y[wrong[0]].tolist()}: expected a single 1 among zeros"
+        )
+    classes: IntArray = ones.argmax(axis=1).astype(np.int32)
+    return classes

@@ -1,0 +1,79 @@
+"""Convert labels in arrays if an example has more than one class: several labels, numbers, or a class for each step."""
+
+from collections.abc import Sequence
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.errors import DataFileInvalid
+
+
+def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.int32]:
+    """Return a column for each label, with 1 if an example has it, otherwise 0.
+
+    Raises:
+        DataFileInvalid: there is another number of columns, or a value other than 0 and 1.
+    """
+    columns = _columns(where, y, names)
+    wrong = np.argwhere((columns != 0) & (columns != 1))
+    if len(wrong):
+        sample, label = wrong[0]
+        raise DataFileInvalid(
+            f"{where}, sample {sample}: {names[label]} is {columns[sample, label]:g}: expected 0 or 1"
+        )
+    return columns.astype(np.int32)
+
+
+def numbers(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.float32]:
+    """Return a column for each learned number.
+
+    Raises:
+        DataFileInvalid: there is another number of columns, or a number is not finite.
+    """
+    with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
+        columns = _columns(where, y, names).astype(np.float32)
+    wrong = np.argwhere(~np.isfinite(columns))
+    if len(wrong):
+        sample, name = wrong[0]
+        raise DataFileInvalid(
+            f"{where}, sample {sample}: {names[name]} is {columns[sample, name]}: expected a finite number"
+        )
+    return columns
+
+
+def classes_of_steps(where: str, y: Array, names: Sequence[str], shape: tuple[int, ...]) -> npt.NDArray[np.int32]:
+    """Return the class of each step, [examples, *shape].
+
+    `y` may have names, numbers, or a column for each class after the steps.
+
+    Raises:
+        DataFileInvalid: there is another number of steps, or a label is not a class.
+    """
+    if y.shape == (len(y), *shape, len(names)) and y.dtype.kind in "fiub":
+        ones = y.astype(bool)
+        if ((y == 0) | (y == 1)).all() and (ones.sum(-1) == 1).all():
+            return np.asarray(ones.argmax(-1), np.int32)
+    if y.shape != (len(y), *shape):
+        raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected {[len(y), *shape]}, a class each")
+    written = np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y
+    classes = Classes(names)
+    numbers_found, wrong = classes.numbers_of(written.reshape(-1))
+    if wrong is not None:
+        sample, *step = np.unravel_index(wrong, y.shape)
+        label = written.reshape(-1)[wrong].item()
+        raise DataFileInvalid(f"{where}, sample {sample}, step {', '.join(map(str, step))} {classes.refusal(label)}")
+    return numbers_found.reshape(y.shape).astype(np.int32)
+
+
+def _columns(where: str, y: Array, names: Sequence[str]) -> Array:
+    """Return `y` with a column for each name. A single column may be given as a vector."""
+    if y.dtype.kind not in "fiub":
+        raise DataFileInvalid(f"{where}: y is {y.dtype}: expected numbers")
+    columns = y.reshape(-1, 1) if y.ndim == 1 else y
+    if columns.shape != (len(y), len(names)):
+        raise DataFileInvalid(
+            f"{where}: y has the shape {list(y.shape)}: expected {[len(y), len(names)]}, a column for each of {', '.join(names[:10])}"
+        )
+    return columns

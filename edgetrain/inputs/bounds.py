@@ -1,0 +1,121 @@
+"""Refuse a request that is too large, before the work that it would cause. All functions raise `InputInvalid`."""
+
+import io
+import math
+import re
+from collections.abc import Sequence
+from tokenize import TokenError
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import InputInvalid
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+)
+from edgetrain.inputs.images.structure import essence
+from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_instances
+from edgetrain.inputs.tables.sheets import TooWide
+
+#: Lines of a CSV file that may not be rows: its header, remarks, blank lines.
+MAX_NON_ROW_LINES: Final = 100
+ESCAPES: Final = re.compile(rb"\\.", re.DOTALL)
+
+
+def compute_max_columns(interface: ModelInterface) -> int:
+    """Return how many columns a row may have: the model's, and a limited number of unused ones."""
+    return len(interface.columns) + limits.PREDICTION_OTHER_COLUMNS
+
+
+def check_bytes(body: bytes) -> None:
+    """Refuse a request body that has too many bytes."""
+    if len(body) > limits.PREDICTION_BYTES:
+        raise _make_too_large_error(f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+
+
+def check_count(interface: ModelInterface, count: int, what: str) -> None:
+    """Refuse more instances than the model takes in one request. `what` is their plural noun in the message."""
+    if count > interface.most_instances:
+        raise _make_too_large_error(
+            f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; send them in several requests"
+        )
+
+
+def check_lines(interface: ModelInterface, body: bytes) -> None:
+    """Refuse text with far more lines than a request may have rows."""
+    if (lines := count_lines(body)) > 2 * interface.most_instances + MAX_NON_ROW_LINES:
+        check_count(interface, lines, "lines")
+
+
+def check_log_rows(rows: int) -> None:
+    """Refuse a log with more rows than a request may have."""
+    if rows > limits.PREDICTION_LOG_ROWS:
+        raise _make_too_large_error(
+            f"the body has {rows:,} rows: expected at most {limits.PREDICTION_LOG_ROWS:,}; send them in several requests"
+        )
+
+
+def count_lines(body: bytes) -> int:
+    """Return the number of line ends in a text, whichever kind it uses."""
+    return max(body.count(b"\n"), body.count(b"\r"))
+
+
+def check_nesting(text: str) -> None:
+    """Refuse JSON text whose lists and objects are nested too deeply, without parsing it."""
+    if text.count("[") + text.count("{") <= limits.PREDICTION_NESTING:
+        return
+    codes = np.frombuffer(ESCAPES.sub(b"", text.encode(errors="replace")), np.uint8)
+    steps = np.isin(codes, [*b"[{"]).astype(np.int8) - np.isin(codes, [*b"]}"])
+    steps[np.logical_xor.accumulate(codes == ord('"'))] = 0
+    if (depth := int(steps.cumsum(dtype=np.int32).max())) > limits.PREDICTION_NESTING:
+        raise _make_too_large_error(
+            f"the body has {depth:,} levels of lists and objects: expected at most {limits.PREDICTION_NESTING}"
+        )
+
+
+def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
+    """Refuse parsed JSON with too many instances, or with a row that has too many columns."""
+    are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
+    if are_arrays or interface.columns or not find_served_kind(interface).reads_tables:
+        check_count(interface, len(instances), "arrays" if are_arrays else name_instances(interface))
+    else:
+        check_log_rows(len(instances))
+    for row, instance in enumerate(instances):
+        if isinstance(instance, dict) and len(instance) > compute_max_columns(interface):
+            raise _make_too_large_error(
+                str(TooWide(f"instances, row {row}", len(instance), compute_max_columns(interface)))
+            )
+
+
+def check_array(body: bytes) -> None:
+    """Refuse an `.npy` file whose header declares too large an array, and any other format, such as a compressed `.npz`."""
+    file = io.BytesIO(body)
+    try:
+        is_first_version = np.lib.format.read_magic(file) == (1, 0)
+        read = np.lib.format.read_array_header_1_0 if is_first_version else np.lib.format.read_array_header_2_0
+        shape, _, kind = read(file)
+    except (ValueError, SyntaxError, TokenError) as error:
+        raise InputInvalid(
+            "the body cannot be read: expected an array of numbers that NumPy has saved as .npy"
+        ) from error
+    if (size := math.prod(shape) * max(kind.itemsize, 1)) > limits.PREDICTION_BYTES:
+        raise _make_too_large_error(f"the array has {size:,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+
+
+def check_pixels(images: Sequence[Any]) -> None:
+    """Refuse images whose headers declare too many pixels in total. The limit for a single image is left to the decoder."""
+    pixels = 0
+    for row, body in enumerate(images if len(images) > 1 else ()):
+        with as_input_invalid(f"the input, row {row}"):
+            header = essence(body)
+        pixels += header.width * header.height
+    if pixels > limits.PREDICTION_PIXELS:
+        raise _make_too_large_error(
+            f"the images have {pixels:,} pixels: expected at most {limits.PREDICTION_PIXELS:,} together; send them in several requests"
+        )
+
+
+def _make_too_large_error(message: str) -> InputInvalid:
+    return InputInvalid(message, code=TOO_LARGE)

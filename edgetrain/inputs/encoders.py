@@ -1,0 +1,171 @@
+"""The forms of a predictor's input, and the base class of what reads and encodes one kind. All methods raise `InputInvalid`."""
+
+import base64
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import Words
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import InputInvalid
+from edgetrain.inputs.arrays.examples import checked_inputs
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+)
+from edgetrain.inputs.examples import InputOrigin, Span
+from edgetrain.inputs.images.examples import ImageLike, TrustedImage
+from edgetrain.inputs.refusals import (
+    as_input_invalid,
+    describe_expected_instance,
+    make_wrong_input_error,
+)
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.table import Table
+
+CSV: Final = "text/csv"
+ARRAY_ENDINGS: Final = (".npy", ".npz")
+JSON_ENDINGS: Final = (".json", ".jsonl", ".ndjson")
+
+
+class LazyExamples(Protocol):
+    """Examples that are decoded when they are asked for."""
+
+    def __len__(self) -> int: ...
+
+    def __getitem__(self, row: int, /) -> Array: ...
+
+
+@dataclass(frozen=True)
+class EncodedInputs:
+    """An input encoded as the model's examples `x`, with `notes` for the caller, and the `table` that it came from, if any.
+
+    Windows have their `spans`, and of several recordings the position of their own in `instances`. `files` names the file of
+    all examples, or that of each, if they come from several.
+    """
+
+    x: Array | LazyExamples
+    notes: tuple[str, ...] = ()
+    table: Table | None = None
+    spans: tuple[Span, ...] = ()
+    instances: tuple[int, ...] = ()
+    files: tuple[str, ...] = ()
+
+    def __len__(self) -> int:
+        return len(self.x)
+
+    @property
+    def lines(self) -> tuple[int, ...] | None:
+        """Return the rows' numbers in their file, if they came from one."""
+        return tuple(self.table.lines.tolist()) if self.table is not None and self.table.unit == "line" else None
+
+    def name_row(self, at: int) -> str:
+        """Return how a message refers to the example at an index: by its line or row in the table, or by that index."""
+        file = self.files[at % len(self.files)] if self.files else None
+        if self.instances and file is None:
+            file = f"instance {self.instances[at]}"
+        if self.spans:
+            return f"the window from {self.spans[at][0]}" + (f" of {file}" if file else "")
+        if (table := self.table) is not None:
+            return f"{table.where}, {table.unit} {table.lines[at]}"
+        return file if file and len(self.files) == len(self) else f"{file or 'the input'}, row {at}"
+
+
+@dataclass(frozen=True)
+class Recording:
+    """A file, its bytes or its rows, which give any number of examples."""
+
+    content: Path | bytes | Table
+    origin: InputOrigin
+
+
+@dataclass(frozen=True)
+class Recordings:
+    """Recordings that have not been read yet."""
+
+    items: Sequence[Recording]
+
+    def __len__(self) -> int:
+        return len(self.items)
+
+
+Inputs = Table | Array | Sequence[ImageLike] | Recordings | EncodedInputs
+
+
+class InputEncoder:
+    """Reads and encodes a model's input. This class takes only arrays, as every model does, and a subclass adds its own kind.
+
+    `form` describes the task's columns, if it has any.
+    """
+
+    def __init__(self, interface: ModelInterface, form: Form | None) -> None:
+        self.interface, self.form, self.kind = interface, form, find_served_kind(interface)
+
+    def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
+        """Return those of a folder's files that the model takes, by format, with the preferred one first."""
+        return [select_endings(files, *ARRAY_ENDINGS), select_endings(files, *JSON_ENDINGS)]
+
+    def read_file(self, path: Path, _origin: InputOrigin, /) -> Inputs:
+        """Return the input in a file that is not an array, JSON or an image."""
+        raise make_wrong_input_error(self.interface, f"{path.name}, which is neither an array nor an image")
+
+    def read_body(self, _body: bytes, media_type: str, _origin: InputOrigin, /) -> Inputs:
+        """Return the input in a request's body that is not an array, JSON or an image."""
+        raise make_wrong_input_error(self.interface, "a table" if media_type == CSV else media_type)
+
+    def read_bytes(self, bodies: Sequence[bytes], /) -> Inputs:
+        """Return the input in the bytes of files that the caller trusts."""
+        return [*map(TrustedImage, bodies)]
+
+    def parse_objects(self, _instances: Sequence[Any], where: str, first: int, /) -> Inputs:
+        """Return the input in objects of JSON. Messages call their list `where`, and count from `first`."""
+        raise InputInvalid(
+            f"{where}, row {first} has something that is not a number: expected {describe_expected_instance(self.interface)}"
+        )
+
+    def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
+        """Return an input from JSON with the caller's options for reading it."""
+        return origin.reading.apply(inputs) if origin.reading and isinstance(inputs, Table) else inputs
+
+    def limit_request(self, inputs: Inputs, /) -> Inputs:
+        """Return a request's input, unless it would cause more work than its bytes and its instances show."""
+        return inputs
+
+    def encode(self, inputs: Inputs, words: Words) -> Iterator[EncodedInputs]:
+        """Check an input, and yield it as training encoded it, in batches that are not empty. `words` spells options in messages."""
+        if not len(inputs):
+            where = inputs.where if isinstance(inputs, Table) else "the input"
+            raise InputInvalid(f"{where} has no rows: expected at least one")
+        if isinstance(inputs, EncodedInputs):
+            return iter([inputs])
+        if not isinstance(inputs, np.ndarray):
+            return self.encode_raw(inputs, words)
+        if inputs.dtype.kind not in "fiub":
+            raise InputInvalid(f"the array has the type {inputs.dtype}: expected numbers")
+        with as_input_invalid():
+            x = checked_inputs("the input", inputs, self.interface.shape, self.interface.x_range)
+        return iter([EncodedInputs(x.round().astype(np.uint8) if self.interface.kind == "detection" else x)])
+
+    def encode_raw(self, inputs: Inputs, _words: Words, /) -> Iterator[EncodedInputs]:
+        """Encode an input that is not an array."""
+        nouns: dict[type, str] = {Table: "a table", Recordings: "recordings"}
+        raise make_wrong_input_error(self.interface, nouns.get(type(inputs), "images"))
+
+
+def select_endings(files: Sequence[Path], *endings: str) -> list[Path]:
+    """Return the files that have one of these endings, in any case."""
+    return [file for file in files if file.suffix.lower() in endings]
+
+
+def decode_base64_file(interface: ModelInterface, instance: Any, row: str) -> bytes:
+    """Return the bytes in `{"data": "<base64>"}`, which may be a data URL or lack padding, or raise `InputInvalid`."""
+    if not isinstance(instance, Mapping) or set(instance) != {"data"} or not isinstance(instance["data"], str):
+        raise InputInvalid(f"{row} is something else: expected {describe_expected_instance(interface)}")
+    text = "".join(instance["data"].rpartition(";base64,")[2].split()).rstrip("=")
+    try:
+        return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
+    except ValueError as error:
+        raise InputInvalid(f"{row}: data is not base64") from error

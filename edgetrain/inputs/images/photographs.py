@@ -1,0 +1,59 @@
+"""Read images of any size from their owners: phones and cameras take larger ones than the API accepts."""
+
+from dataclasses import dataclass
+
+from PIL import Image
+
+from edgetrain import limits
+from edgetrain.inputs.images.decoding import (
+    OwnImage,
+    fitting,
+    is_deep,
+    media_type,
+    open_image,
+    orientation_of,
+    own_essence,
+    read_rgb,
+    shrink_parts,
+    to_jpeg,
+)
+from edgetrain.inputs.images.structure import END_OF_IMAGE, JPEG, damaged
+
+
+@dataclass(frozen=True, slots=True)
+class Header:
+    """An image's header: `width` and `height` are in pixels as stored, before EXIF's `orientation` is applied.
+
+    `is_large`: the API and the training jobs do not accept such a file, so it has to be scaled. `is_deep`: it has 16 bits per channel.
+    """
+
+    width: int
+    height: int
+    orientation: int
+    is_large: bool
+    is_deep: bool = False
+
+
+def read_header(body: bytes) -> Header:
+    """Read an image's header without decoding pixels.
+
+    Raises:
+        PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
+    """
+    image = own_essence(body)
+    if image.media_type == JPEG and not image.body.endswith(bytes((0xFF, END_OF_IMAGE))):
+        raise damaged("it ends too early")
+    is_large = len(body) > limits.IMAGE_BYTES or max(image.width, image.height) > limits.IMAGE_SIDE
+    return Header(image.width, image.height, orientation_of(open_image(image)), is_large, is_deep(body))
+
+
+def scale(body: bytes) -> bytes:
+    """Convert an image of any size and format into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
+
+    Raises:
+        PictureInvalid: see `read_header`, or a pixel cannot be decoded.
+    """
+    if body and media_type(body) is None:
+        image = Image.fromarray(read_rgb(OwnImage(body)))
+        return to_jpeg(image.resize(fitting(image.size, limits.DETECTION_SIDE), Image.Resampling.BILINEAR))
+    return shrink_parts(own_essence(body)).body

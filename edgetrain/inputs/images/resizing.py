@@ -1,0 +1,52 @@
+"""Convert an image into a classifier's example, alike for training and for predictions."""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+from PIL import Image
+
+from edgetrain import limits
+from edgetrain.contracts.predictions import ImageFit
+from edgetrain.inputs.images.decoding import ImageFile, Rgb, read_pixels, resize
+
+COLOURED: Final = 3
+
+
+def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArray[Any], bool]:
+    """Return an image stretched to [height, width, colours] with pixels from 0 to 255, and whether it has more than 8 bits.
+
+    Raises:
+        PictureInvalid: see `read_pixels`.
+    """
+    height, width, colours = shape
+    pixels: npt.NDArray[Any] = (
+        resize(image, height, width) if isinstance(image, np.ndarray) else read_pixels(image, (height, width))
+    )
+    if pixels.ndim < COLOURED:
+        return pixels[..., None].repeat(colours, axis=2), True
+    return pixels if colours == COLOURED else pixels.mean(axis=2, keepdims=True), False
+
+
+def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
+    """Return an image as [height, width, colours], with the pixels that torchvision's `Resize` and `CenterCrop` give for a Pillow image."""
+    height, width, colours = shape
+    image = Image.fromarray(rgb).convert("RGB" if colours == COLOURED else "L")
+    method = Image.Resampling.BICUBIC if fit.interpolation == "bicubic" else Image.Resampling.BILINEAR
+    if fit.resize is None:
+        return np.asarray(image.resize((width, height), method)).reshape(shape)
+    wide, high = (int(fit.resize * side / min(image.size)) for side in image.size)
+    left, top = round((wide - width) / 2), round((high - height) / 2)
+    if wide * high <= limits.IMAGE_SIDE**2:
+        image = image.resize((wide, high), method).crop((left, top, left + width, top + height))
+    else:  # a narrow strip would not fit into memory when it is enlarged
+        scale = min(image.size) / fit.resize
+        box = (
+            left * scale,
+            top * scale,
+            min((left + width) * scale, image.width),
+            min((top + height) * scale, image.height),
+        )
+        image = image.resize((width, height), method, box)
+    return np.asarray(image).reshape(shape)

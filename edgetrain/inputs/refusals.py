@@ -1,0 +1,84 @@
+"""Report every fault in a predictor's input as `InputInvalid`, and word its message."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
+
+from edgetrain.common.text.option_words import as_flag
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+    find_served_settings,
+)
+from edgetrain.inputs.images.spec import is_like_image
+from edgetrain.inputs.tables.sheets import TooWide
+
+TOO_LARGE: Final = "input_too_large"
+WRONG_INPUT_TYPE: Final = "input_type"
+#: The table-reading options that a request sets in its query string, and what a request uses in place of other options.
+QUERY_OPTIONS: Final = ("date_order", "decimal_mark")
+LOG_OPTIONS: Final = ("rate", "time_column")
+REQUEST_ALTERNATIVES: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
+IMAGE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
+
+
+@contextmanager
+def as_input_invalid(image: str = "the image") -> Iterator[None]:
+    """Convert the errors of table and image readers into `InputInvalid`. `image` names the image in the message."""
+    try:
+        yield
+    except InputInvalid:
+        raise
+    except TooWide as error:
+        raise InputInvalid(str(error), code=TOO_LARGE) from error
+    except DataFileInvalid as error:
+        raise InputInvalid(str(error)) from error
+    except PictureInvalid as error:
+        raise InputInvalid(f"{image}: {error}", code=IMAGE_CODES.get(error.code, "input_invalid")) from error
+
+
+def name_request_option(name: str, value: str) -> str:
+    """Return how the sender of an HTTP request would set a table-reading option, for an error message."""
+    if name in QUERY_OPTIONS:
+        return f"the query {name}={value}"
+    if name in LOG_OPTIONS:
+        return f"the query {name}={value or '...'}"
+    return REQUEST_ALTERNATIVES.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
+
+
+def name_python_option(name: str, value: str) -> str:
+    """Return how a caller who passes rows in Python would set a table-reading option, for an error message.
+
+    It is empty for the date order and the decimal mark, because Python's dates and numbers are not ambiguous.
+    """
+    if name in QUERY_OPTIONS:
+        return ""
+    if name in LOG_OPTIONS:
+        return f"a file in DataOptions(csv=FILE, {name}=...)"
+    return "None in place of a cell" if name == "missing" else as_flag(name, value)
+
+
+def name_instances(interface: ModelInterface) -> str:
+    """Return the plural noun for a model's instances in messages, such as rows."""
+    return find_served_kind(interface).short_noun
+
+
+def describe_expected_instance(interface: ModelInterface) -> str:
+    """Describe a valid instance of the model, to follow "expected" in an error message."""
+    kind = find_served_kind(interface)
+    return find_served_settings(interface).describe_instance(interface) or kind.instance or kind.noun
+
+
+def make_wrong_input_error(interface: ModelInterface, what: str) -> InputInvalid:
+    """Return the error for a kind of input that a model does not take. `what` names that kind, such as "images"."""
+    may_be_pixels = (
+        what == "images" and interface.x_range is None and interface.input is None and is_like_image(interface.shape)
+    )
+    remedy = (
+        ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task" if may_be_pixels else ""
+    )
+    return InputInvalid(
+        f"task {interface.task} does not take {what}: expected {describe_expected_instance(interface)}{remedy}",
+        code=WRONG_INPUT_TYPE,
+    )

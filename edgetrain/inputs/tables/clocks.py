@@ -1,0 +1,75 @@
+"""Recognise the clock of a log. A model that learns from it fails later, because no time comes again (ADR 62)."""
+
+import re
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import plain
+
+IS_CLOCK: Final = "it is a clock, and later rows will have other times"
+#: Names of clocks, perhaps with a unit. Durations such as `reaction_time` are measurements.
+NAME: Final = re.compile(
+    r"((unix|epoch|utc|gps|sys(tem)?|device|sensor|sample|log|event|arrival|creation|boot|rel(ative)?|elapsed|seconds)[ ._-]*)?"
+    r"(t|ts|time|.*time[ _]?stamp|date([ _]?time)?|uptime|elapsed|clock|epoch|ticks?|millis|micros|nanos|zeit(stempel)?|temps|tiempo)"
+    r"([ ._(\[/-]*([mnuμ]?s(ecs?)?|(milli|micro|nano)?(s|seconds)|min(utes)?|h(ours)?|d(ays)?|utc|unix)[)\]]?)?"
+)
+#: Seconds since 1970 in the years 1990 to 2040, and the parts of a second in which they are counted.
+UNIX_TIMES: Final = (6.3e8, 2.2e9)
+UNITS: Final = (1, 1e3, 1e6, 1e9)
+#: The fewest steps that show an order, and the largest share that may go back, as after a restart.
+MIN_STEPS: Final = 10
+RESTARTS: Final = 0.02
+#: An even pace: of at least this many steps, this share differs from the usual one by at most this fraction.
+MIN_EVEN_STEPS: Final = 100
+EVEN_SHARE: Final = 0.9
+JITTER: Final = 0.35
+
+
+def is_clock(name: str, values: Array, clients: Array | None = None, *, is_strict: bool = False) -> bool:
+    """Return whether a column is a clock. `clients` has a number for each row, if the table is that of several.
+
+    A table may be sorted by a measurement, so it takes two signs of three: the order, the name, and the size of Unix times. Without
+    `is_strict`, rising at an even pace is enough, too.
+    """
+    signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
+    if signs:
+        return signs > 1 or is_in_order(values, clients)
+    steps = _compute_steps(values, clients)
+    if is_strict or len(steps) < MIN_EVEN_STEPS or (steps < 0).any():
+        return False
+    usual = np.median(steps)
+    return bool(np.mean(np.abs(steps - usual) < JITTER * usual) >= EVEN_SHARE)
+
+
+def are_unix_times(values: Array) -> bool:
+    """Return whether all numbers could be the time since 1970, in one unit."""
+    values = values[~np.isnan(values)]
+    low, high = (values.min(), values.max()) if len(values) else (0, 0)
+    return any(UNIX_TIMES[0] < low / unit and high / unit < UNIX_TIMES[1] for unit in UNITS)
+
+
+def is_in_order(times: Array, clients: Array | None = None) -> bool:
+    """Return whether each client's rows begin with the oldest, or with the newest."""
+    steps = _compute_steps(times, clients)
+    back, forward = sorted((int((steps < 0).sum()), int((steps > 0).sum())))
+    return forward >= MIN_STEPS and back <= RESTARTS * forward
+
+
+def measure_duration(times: Array, clients: Array | None = None) -> float:
+    """Return the mean time that a client's log covers, without its longest pauses."""
+    steps = np.abs(_compute_steps(times, clients))
+    if not len(steps := steps[steps > 0]):
+        return 0.0
+    covered = np.minimum(steps, np.quantile(steps, 1 - RESTARTS)).sum()
+    return float(covered) / (1 if clients is None else len(np.unique(clients)))
+
+
+def _compute_steps(values: Array, clients: Array | None) -> Array:
+    """Return the differences between each client's consecutive numbers."""
+    rows = np.flatnonzero(np.isfinite(values))
+    if clients is None:
+        return np.diff(values[rows])
+    rows = rows[np.argsort(clients[rows], kind="stable")]
+    return np.asarray(np.diff(values[rows])[np.diff(clients[rows]) == 0])

@@ -1,0 +1,301 @@
+"""The encoding of a table's columns as an example's numbers. It is part of a task, and of its `task.json`."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import MISSING, dataclass, fields, replace
+from typing import Any, Final, Literal, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts.columns import column_entries, columns_document
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import distinct, proofs
+from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
+from edgetrain.inputs.tables.marks import MarkRule
+from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.values import DateRule, for_gaps, read_categories, read_numbers, read_seconds, read_words
+
+#: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
+CYCLES: Final = {"hour": DAY, "weekday": 7 * DAY, "season": YEAR}
+#: The part that does not: the years since 2000.
+TREND: Final = "year"
+#: Part of a stored data set's note, by which later comparisons know that it has such gaps.
+UNMARKED_GAPS: Final = "are filled, but the task has no input that marks them"
+#: The inputs of a generated column of text, and the most of any.
+BUCKETS, MAX_BUCKETS = 4096, 65_536
+#: The most hashed inputs of all rows of a table: 2 GiB.
+MAX_TEXT_INPUTS: Final = 2**29
+
+
+@dataclass(frozen=True)
+class Number:
+    """A column of numbers, which are inputs as they are. `unit` is text around each, such as `$` or `kg`.
+
+    A gap becomes the `mean`; without one it is refused. With `gaps`, a further input is 1 for a gap. Yes and no are 1
+    and 0, unless the mean is outside this range. `decimal` and `thousands` are the marks of the training data, `.` or `,`,
+    which decide whether `1.250` is 1.25 or 1250.
+    """
+
+    name: str
+    mean: float | None = None
+    deviation: float = 1.0
+    gaps: bool = False
+    unit: str = ""
+    decimal: Literal[".", ","] | None = None
+    thousands: Literal[".", ","] | None = None
+
+    def __post_init__(self) -> None:
+        if not {self.decimal, self.thousands} <= {None, ".", ","} or self.decimal == self.thousands is not None:
+            raise ValueError(
+                f"{self.name} has decimal={self.decimal!r} and thousands={self.thousands!r}: expected '.' for one and ',' for the other"
+            )
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """Return the mean and the standard deviation of each input, except for the mark of gaps."""
+        return [(self.mean or 0.0, self.deviation)]
+
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
+        """Return the inputs [rows, n], and which rows are gaps. With `alone`, no row is read in the light of another."""
+        bare, remedy = without_unit(table, place, self.unit), "" if self.mean is None else for_gaps()
+        rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
+        takes_flags = 0 <= (self.mean or 0) <= 1
+        if alone or ((self.decimal or self.thousands) and not proofs(distinct(bare.columns[place])[0])):
+            numbers = read_numbers(bare, place, rule, remedy, takes_flags=takes_flags)
+        else:
+            numbers = (bare.flags(place) if takes_flags else None) or bare.require_numbers(place, remedy)
+        if self.mean is None and numbers.gaps.any():
+            raise DataFileInvalid(
+                f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: a new task name "
+                "generates one, whose `columns` you can copy (docs/data.md#tables)"
+            )
+        return np.where(numbers.gaps, self.mean or 0.0, numbers.values)[:, None], numbers.gaps
+
+
+@dataclass(frozen=True)
+class Category:
+    """A column of words: each of `values` has an input that is 1 for it. Any other word sets none. For `gaps` see `Number`."""
+
+    name: str
+    values: Sequence[str]
+    gaps: bool = False
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """See `Number`."""
+        return [(0.0, 1.0)] * len(self.values)
+
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
+        """See `Number`."""
+        chosen, gaps = read_categories(table, place, [*map(str, self.values)], alone=alone)
+        return chosen[:, None] == np.arange(len(self.values)), gaps
+
+
+@dataclass(frozen=True)
+class Date:
+    """A column of dates or times, of which these `parts` are inputs: `hour`, `weekday`, `season`, `year`.
+
+    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`, if it is known. Times of
+    other zones are converted to the `zone` of the training data, such as `+09:00`; it is `local` if they named none. For `gaps` see
+    `Number`.
+    """
+
+    name: str
+    parts: Sequence[str]
+    mean: float = 0.0
+    deviation: float = 1.0
+    day_first: bool | None = None
+    gaps: bool = False
+    zone: str | None = None
+
+    def __post_init__(self) -> None:
+        if not set(self.parts) <= {*CYCLES, TREND}:
+            raise ValueError(
+                f"the parts of {self.name} are {self.parts!r}: expected a list of {', '.join(CYCLES)} or {TREND}"
+            )
+        if self.zone not in (None, LOCAL) and parse_zone(self.zone) is None:
+            raise ValueError(f"the zone of {self.name} is {self.zone!r}: expected one such as '+09:00', or {LOCAL!r}")
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """See `Number`."""
+        return [
+            scale
+            for part in self.parts
+            for scale in ([(self.mean, self.deviation)] if part == TREND else [(0.0, 1.0)] * 2)
+        ]
+
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
+        """See `Number`."""
+        rule = DateRule(self.day_first, self.zone, needs_day=set(self.parts) != {"hour"}, alone=alone)
+        seconds, inputs = read_seconds(table, place, rule), list[Array]()
+        for part in self.parts:
+            inputs += (
+                [seconds / YEAR]
+                if part == TREND
+                else [wave(2 * math.pi * seconds / CYCLES[part]) for wave in (np.sin, np.cos)]
+            )
+        gaps = np.isnan(seconds)
+        return np.where(gaps[:, None], [mean for mean, _ in self.scales], np.stack(inputs, 1)), gaps
+
+
+@dataclass(frozen=True)
+class Text:
+    """A column of free text. Each word sets one of `buckets` inputs, chosen by its hash. A gap sets none; for `gaps` see `Number`."""
+
+    name: str
+    buckets: int = BUCKETS
+    gaps: bool = False
+
+    def __post_init__(self) -> None:
+        if type(self.buckets) is not int or not 1 < self.buckets <= MAX_BUCKETS:
+            raise ValueError(
+                f"{self.name} has buckets={self.buckets!r}: expected a whole number from 2 to {MAX_BUCKETS:,}"
+            )
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """See `Number`."""
+        return [(0.0, 1.0)] * self.buckets
+
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:  # noqa: ARG002
+        """See `Number`. Each cell is always read alone."""
+        return read_words(table, place, self.buckets)
+
+
+Column = Number | Category | Date | Text
+KINDS: Final[Mapping[str, type[Column]]] = {"number": Number, "category": Category, "date": Date, "text": Text}
+
+
+class Columns:
+    """The columns that a model gets, in this order. `missing` are further texts that stand for a gap, such as `-999`.
+
+    `added` names what the task got after its first version: columns, and categories as `COLUMN=VALUE`. They have no part in choosing
+    test rows, and tables with labels may lack such a column.
+    """
+
+    added: tuple[str, ...] = ()  # for columns that an earlier version has cached
+
+    def __init__(self, *columns: Column, missing: Sequence[str] = (), added: Sequence[str] = ()) -> None:
+        if not columns or not all(isinstance(column, Column) for column in columns):
+            raise TypeError("Columns takes at least one Number, Category, Date or Text")
+        self.columns, self.missing = columns, tuple(map(str, missing))
+        self.added = (added,) if isinstance(added, str) else tuple(map(str, added))
+        self.names = tuple(column.name for column in columns)
+        scales: list[tuple[float, float]] = []
+        for column in columns:
+            scales += column.scales
+            if column.gaps:
+                scales.append((0.0, 1.0))
+        #: For a model's first layers: the number of inputs, and what `keras.layers.Normalization` needs.
+        self.width, self.means, self.variances = (
+            len(scales),
+            [mean for mean, _ in scales],
+            [scale**2 for _, scale in scales],
+        )
+
+    @classmethod
+    def of_json(cls, document: Mapping[str, Any]) -> Self:
+        """Return the columns that `to_json` has described."""
+        columns = (
+            KINDS[entry["kind"]](**{key: entry[key] for key in entry.keys() - {"kind"}})
+            for entry in column_entries(document)
+        )
+        return cls(*columns, missing=document["missing"], added=document.get("added", ()))
+
+    def to_json(self) -> dict[str, Any]:
+        """Describe the columns, without the fields that have their defaults."""
+        added = {"added": [*self.added]} if self.added else {}
+        return {**columns_document([*map(describe_column, self.columns)], self.missing), **added}
+
+    @property
+    def text_inputs(self) -> int:
+        """Return how many inputs are hashed words."""
+        return sum(column.buckets for column in self.columns if isinstance(column, Text))
+
+    def drop_added(self, x: Array) -> Array:
+        """Return examples as the task's first version encoded them; `x` itself if no input, or every input, was added."""
+        added, kept = {*self.added}, list[bool]()
+        for column in self.columns if added else ():
+            own = [True] * len(column.scales)
+            if isinstance(column, Category):
+                own = [name_category(column.name, value) not in added for value in column.values]
+            kept += [is_old and column.name not in added for is_old in own]
+            if column.gaps:
+                kept.append(column.name not in added)
+        return x.reshape(len(x), self.width)[:, kept] if any(kept) and not all(kept) else x
+
+    def fill_added(self, table: Table) -> Table:
+        """Return a table with gaps for the added columns that it lacks, and note them."""
+        lacking = [name for name in self.names if name in self.added and table.find(name) is None]
+        if not lacking:
+            return table
+        table.notes.extend(
+            (f"Tables without the added column {name}, which counts as gaps", table.name) for name in lacking
+        )
+        return replace(
+            table,
+            names=(*table.names, *lacking),
+            columns=[*table.columns, *[np.full(len(table), "", object)] * len(lacking)],
+            units=table.units and (*table.units, *[""] * len(lacking)),
+            _read={},
+        )
+
+    def encode(
+        self, table: Table, places: Sequence[int] | None = None, *, alone: bool = False
+    ) -> npt.NDArray[np.float32]:
+        """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
+
+        With `alone`, which is for predictions, each row is read as it would be without the others.
+
+        Raises:
+            DataFileInvalid: a column is missing, a cell does not fit its column, or there are too many rows of text.
+        """
+        places = places or [table.place(name, "all of the task's columns") for name in self.names]
+        if len(table) * self.text_inputs > MAX_TEXT_INPUTS:
+            raise DataFileInvalid(
+                f"{table.where} has {len(table):,} rows, each with {self.text_inputs:,} inputs for its text: expected at most "
+                f"{MAX_TEXT_INPUTS // self.text_inputs:,} rows; divide the table, or train a task whose Text has fewer `buckets`"
+            )
+        x, begin = np.empty((len(table), self.width), np.float32), 0
+        for column, place in zip(self.columns, places, strict=True):
+            inputs, gaps = column.encoded(table, place, alone=alone)
+            if not column.gaps and not isinstance(column, Text):
+                table.note(f"Gaps in {table.describe_column(place)} {UNMARKED_GAPS}", gaps)
+            parts = (inputs, gaps[:, None]) if column.gaps else (inputs,)
+            for part in parts:
+                with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
+                    x[:, begin : begin + part.shape[1]] = part
+                begin += part.shape[1]
+            if not (finite := np.isfinite(x[:, begin - inputs.shape[1] - column.gaps])).all():
+                raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: expected a number that float32 has")
+        return x
+
+
+def name_category(column: str, value: str) -> str:
+    """Return a category as an entry of `Columns.added`."""
+    return f"{column}={value}"
+
+
+def describe_column(column: Column) -> dict[str, Any]:
+    """Return a column's kind, and those of its fields that do not have their defaults. `buckets` are always stated."""
+    values = {
+        one.name: getattr(column, one.name)
+        for one in fields(column)
+        if one.default is MISSING or one.name == "buckets" or getattr(column, one.name) != one.default
+    }
+    lists = {name: [*map(str, value)] for name, value in values.items() if isinstance(value, list | tuple)}
+    return {"kind": type(column).__name__.lower(), **values, **lists}
+
+
+def without_unit(table: Table, place: int, unit: str) -> Table:
+    """Return a table in which a column's cells do not begin or end with the unit."""
+    if not unit:
+        return table
+    cells, codes = distinct(table.columns[place])
+    bare = np.array([cell.replace(unit, "", 1).strip() if isinstance(cell, str) else cell for cell in cells], object)
+    return replace(
+        table, columns=[bare[codes] if at == place else old for at, old in enumerate(table.columns)], _read={}
+    )

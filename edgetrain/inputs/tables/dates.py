@@ -1,0 +1,117 @@
+"""Read dates and times of day."""
+
+import re
+from collections.abc import Iterable
+from datetime import UTC, date, datetime, time, timedelta
+from typing import Final
+
+from edgetrain.common.text.numbers import Cell
+from edgetrain.common.text.values import number_of
+from edgetrain.inputs.tables.cells import read_cell_text
+
+#: The day of a time without a date, and the beginning of all counts. It is a Saturday.
+START: Final = datetime(2000, 1, 1)
+HOUR: Final = 3_600
+DAY: Final = 86_400
+YEAR: Final = 365.2425 * DAY
+MONTH: Final = r"(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?"
+DAYS: Final = rf"\d{{4}}([-/.])\d\d?\2\d\d?|\d\d?[-/.]\d\d?[-/.]\d\d(\d\d)?|\d\d?[ -]{MONTH}[ -]\d\d(\d\d)?|{MONTH} \d\d?,? \d{{4}}"
+CLOCK: Final = r"\d\d?:\d\d(:\d\d([.,]\d+)?)? ?([ap]m)? ?(z|utc|[-+]([01]\d|2[0-3])(:?[0-5]\d)?)?"
+WRITTEN: Final = re.compile(rf"({DAYS})(,?[ t]{CLOCK})?|{CLOCK}", re.IGNORECASE)
+ONLY_CLOCK: Final = re.compile(CLOCK, re.IGNORECASE)
+ZONED: Final = re.compile(r":\d\d.*[-+zZcC]")
+#: A date whose first two numbers are the day and the month, in some order.
+UNORDERED: Final = re.compile(r"(\d\d?)([-/.])(\d\d?)[-/.]\d\d")
+MONTHS: Final = 12
+MAX_CHARACTERS: Final = 60
+#: The zone of times that were written without one, and the form of all others.
+LOCAL: Final = "local"
+ZONE: Final = re.compile(r"([-+])([01]\d|2[0-3]):([0-5]\d)")
+#: pandas' `to_json` writes milliseconds since 1970. Smaller numbers may be seconds, and larger ones microseconds.
+MILLISECONDS: Final = (1e11, 1e14)
+
+
+def parse_moment(cell: Cell, *, day_first: bool) -> datetime | None:
+    """Return a cell's date and time with the zone that it names, or None if it has neither."""
+    if isinstance(cell, time):
+        return datetime.combine(START, cell)
+    if isinstance(cell, date):
+        return cell if isinstance(cell, datetime) else datetime.combine(cell, time())
+    return _parse_text(read_cell_text(cell), day_first=day_first)
+
+
+def parse_milliseconds(cell: Cell) -> datetime | None:
+    """Return the moment of a number that can only be the milliseconds since 1970, or None."""
+    number = number_of(read_cell_text(cell))
+    if not number or abs(number) >= MILLISECONDS[1] or (abs(number) < MILLISECONDS[0] and number % (1000 * DAY)):
+        return None
+    try:
+        return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(milliseconds=number)
+    except OverflowError:
+        return None
+
+
+def has_only_time(cell: Cell) -> bool:
+    """Return whether a cell is a time of day without a date."""
+    return isinstance(cell, time) or (isinstance(cell, str) and ONLY_CLOCK.fullmatch(cell.strip()) is not None)
+
+
+def may_have_zone(cell: Cell) -> bool:
+    """Return False for most cells without a zone, without parsing them."""
+    return ZONED.search(cell) is not None if isinstance(cell, str) else isinstance(cell, datetime | time)
+
+
+def count_seconds(moment: datetime, zone: float | None) -> float:
+    """Return the seconds since the year 2000 on the clocks of a `zone`, given as seconds east of UTC, or else on the moment's own."""
+    seconds, own = (moment.replace(tzinfo=None) - START).total_seconds(), moment.utcoffset()
+    return seconds if zone is None or own is None else seconds + zone - own.total_seconds()
+
+
+def parse_zone(zone: str | None) -> float | None:
+    """Return the seconds east of UTC of a zone such as `+09:00`, and None for anything else."""
+    match = ZONE.fullmatch(zone or "")
+    return match and (-1 if match[1] == "-" else 1) * (HOUR * int(match[2]) + 60 * int(match[3]))
+
+
+def choose_zone(offsets: Iterable[float]) -> str | None:
+    """Return the zone of times with these seconds east of UTC: the standard time if they differ only as summer time does.
+
+    Times from further apart have no common zone, because their local hour is what a model can learn from.
+    """
+    ordered = sorted(offsets)
+    if not ordered:
+        return LOCAL
+    hours, minutes = divmod(round(abs(ordered[0]) / 60), 60)
+    return f"{'-' if ordered[0] < 0 else '+'}{hours:02}:{minutes:02}" if ordered[-1] - ordered[0] <= HOUR else None
+
+
+def day_orders(cells: Iterable[Cell]) -> dict[bool | None, str]:
+    """Return what dates show, each with an example: True that the day is first, False that the month is, None that either may be."""
+    orders: dict[bool | None, str] = {}
+    for text in map(read_cell_text, cells):
+        if match := UNORDERED.match(text):
+            first, second = int(match[1]), int(match[3])
+            orders.setdefault(False if second > MONTHS else True if first > MONTHS or match[2] == "." else None, text)
+    return orders
+
+
+def _parse_text(text: str, *, day_first: bool) -> datetime | None:
+    from dateutil import parser
+
+    if len(text) > MAX_CHARACTERS or not WRITTEN.fullmatch(text):
+        return None
+    unordered = UNORDERED.match(text)
+    if unordered and int(unordered[3 if day_first else 1]) > MONTHS:  # the parser would take the other order
+        return None
+    try:
+        return datetime.fromisoformat(text)  # fifty times as fast
+    except ValueError:
+        pass
+    try:
+        # With `tzinfos`, UTC is never taken for the name of this machine's own zone.
+        moment: datetime = parser.parse(
+            text.upper(), default=START, dayfirst=day_first and unordered is not None, tzinfos={"UTC": 0}
+        )
+    except (ValueError, OverflowError):
+        return None
+    return moment

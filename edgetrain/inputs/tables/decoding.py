@@ -1,0 +1,67 @@
+"""Turn an example's numbers back into the cells of its row, as far as they determine them."""
+
+import math
+from datetime import timedelta
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.tables.columns import CYCLES, TREND, Category, Column, Columns, Date, Number, Text
+from edgetrain.inputs.tables.dates import DAY, START, YEAR
+
+GAP, OTHER, HASHED = "(gap)", "(another value)", "(text, stored only as hashes)"
+#: Units that stand before their number.
+PREFIXES: Final = ("$", "£", "¥", "₹")
+
+
+def decode_row(columns: Columns, example: Array) -> dict[str, str]:
+    """Return the text of each column. A gap that no input marks appears as the value that has filled it."""
+    cells, end = {}, 0
+    for column in columns.columns:
+        inputs = example[end : end + len(column.scales)]
+        end += len(inputs) + column.gaps
+        cells[column.name] = GAP if column.gaps and example[end - 1] else _decode_cell(column, inputs)
+    return cells
+
+
+def format_input(value: float) -> str:
+    """Return the shortest text that gives this float32."""
+    is_plain = not value or 1e-6 <= abs(value) < 1e16
+    return np.format_float_positional(np.float32(value), trim="-") if is_plain else str(np.float32(value))
+
+
+def _decode_cell(column: Column, inputs: Array) -> str:
+    if isinstance(column, Number):
+        digits = format_input(inputs[0]).replace(".", column.decimal or ("," if column.thousands == "." else "."))
+        return column.unit + digits if column.unit.endswith(PREFIXES) else f"{digits} {column.unit}".rstrip()
+    if isinstance(column, Category):
+        return str(column.values[int(inputs.argmax())]) if inputs.any() else OTHER
+    if isinstance(column, Text):
+        return HASHED if inputs.any() else GAP
+    return _decode_date(column, inputs)
+
+
+def _decode_date(column: Date, inputs: Array) -> str:
+    """Return the day and time, or those parts of them that the model gets. Without its year, a season may be off by a day."""
+    values, seconds = iter(inputs.tolist()), dict[str, float]()
+    for part in column.parts:
+        if part == TREND:
+            seconds[part] = next(values) * YEAR
+            continue
+        sine, cosine = next(values), next(values)
+        if not (sine or cosine):
+            return GAP
+        seconds[part] = round(math.atan2(sine, cosine) / math.tau * CYCLES[part]) % CYCLES[part]
+    # A float32 has a year only to some minutes, so the time of day decides on which side of midnight it is.
+    to_noon = DAY / 2 - seconds["hour"] if "hour" in seconds else 600
+    if TREND in seconds:
+        words = [f"{START + timedelta(seconds=seconds[TREND] + to_noon):%Y-%m-%d}"]
+    else:
+        forms = {"weekday": "%A", "season": "about %d %B"}
+        words = [
+            f"{START + timedelta(seconds=seconds[part]):{form}}" for part, form in forms.items() if part in seconds
+        ]
+    if "hour" in seconds:
+        words.append(f"{START + timedelta(seconds=seconds['hour']):%H:%M:%S}".removesuffix(":00"))
+    return " ".join(words)

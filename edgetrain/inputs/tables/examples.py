@@ -1,0 +1,121 @@
+"""Convert a table's rows into a task's examples, alike in imports, on devices and for predictions."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Self
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
+from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT, TABLE_COLUMNS, Kind, TaskSpec
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.labels import label_remedy, with_classes, with_numbers
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.table import Table
+
+SKIPPED_COLUMN: Final = "Skipped the column"
+
+
+@dataclass(frozen=True)
+class Form:
+    """What a task expects of a table: the columns that are `learned`, and the `columns` of its inputs, if it describes them."""
+
+    kind: Kind
+    labels: tuple[str, ...]
+    learned: tuple[str, ...]
+    columns: Columns | None
+
+    @classmethod
+    def create(
+        cls, task: str, kind: Kind, labels: tuple[str, ...], label_column: str | None, columns: Columns | None
+    ) -> Self:
+        """Return the form. Several labels or numbers have a column each, and a single one may be in `label_column`.
+
+        Raises:
+            UsageError: there are several, and a `label_column`.
+        """
+        if kind != "classification" and len(labels) > 1 and label_column is not None:
+            raise UsageError(
+                f"task {task} predicts {len(labels)} columns, {listed(labels)}: {option('label_column')} cannot be used"
+            )
+        return cls(kind, labels, labels if label_column is None else (label_column,), columns)
+
+    @classmethod
+    def from_spec(cls, spec: TaskSpec) -> tuple[Self, Columns]:
+        """Return the form of a program or a published version, and its columns.
+
+        Raises:
+            UsageError: its data were not tables.
+        """
+        if TABLE_COLUMNS not in spec.preprocessing:
+            raise UsageError(
+                f"task {spec.task} has no columns: expected a model that was trained on tables, imported with this version"
+            )
+        columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+        label = spec.preprocessing.get(LABEL_COLUMN) or ("label" if spec.kind == "classification" else None)
+        return cls.create(spec.task, spec.kind, spec.labels, label, columns), columns
+
+    def adapt_reading(self, given: Reading) -> Reading:
+        """Return how to read a file for this form. Columns that are called by their numbers mean that there is no header."""
+        names = (*self.learned, *(self.columns.names if self.columns else ()))
+        is_numbered = self.columns is not None and all(name.isdigit() and int(name) for name in names)
+        columns = self.columns.columns if self.columns else ()
+        categories = [str(value) for column in columns if isinstance(column, Category) for value in column.values]
+        return replace(
+            given,
+            names=(*given.names, *names),
+            words=(*self.labels, *categories),
+            texts=[column.name for column in columns if isinstance(column, Text)],
+            header=False if given.header is None and is_numbered else given.header,
+            missing=(*given.missing, *(self.columns.missing if self.columns else ())),
+        )
+
+    def request(self, given: Reading) -> Reading:
+        """Do the same as `adapt_reading` for rows that want predictions."""
+        columns = self.columns.columns if self.columns else ()
+        return replace(
+            self.adapt_reading(given), measured=[column.name for column in columns if isinstance(column, Number)]
+        )
+
+    def extract_labels(self, table: Table) -> tuple[Table, Array, Array | None, list[int]]:
+        """Return the rows with labels, these labels, the rows' weights if a column has them, and the positions of all these columns.
+
+        Raises:
+            DataFileInvalid: a column is missing, or a label or a weight is invalid.
+        """
+        places = [
+            table.place(name, label_remedy() if len(self.learned) == 1 else "one for each label")
+            for name in self.learned
+        ]
+        is_class = self.kind == "classification"
+        table, y = with_classes(table, places[0], Classes(self.labels)) if is_class else with_numbers(table, places)
+        place = table.find(SAMPLE_WEIGHT)
+        if place is None or (self.columns is not None and SAMPLE_WEIGHT in self.columns.names):
+            return table, y, None, places
+        weights = table.require_numbers(place).values
+        if not (good := weights >= 0).all():
+            raise DataFileInvalid(f"{table.cell(int(good.argmin()), place)}: expected a number from 0")
+        return table, y, weights, [*places, place]
+
+    def align_new_rows(self, table: Table) -> Table:
+        """Return a table of new rows. If it has no header and lacks the labels, its columns get the numbers that they have with them."""
+        if (
+            table.has_header
+            or self.columns is None
+            or not all(name.isdigit() for name in (*self.learned, *self.columns.names))
+        ):
+            return table
+        numbers = [str(number + 1) for number in range(max(map(int, (*self.learned, *self.columns.names))))]
+        others = tuple(number for number in numbers if number not in self.learned)
+        return replace(table, names=others) if len(table.names) == len(others) else table
+
+
+def note_unused(table: Table, used: Sequence[int | None]) -> None:
+    """Add the table's other columns to its notes, unless they have neither a name nor a value."""
+    for place in sorted(set(range(len(table.names))) - set(used)):
+        if table.names[place] or not np.all(table.numbers(place).gaps):
+            table.notes.append((f"{SKIPPED_COLUMN} {table.describe_column(place).removeprefix('column ')}", table.name))

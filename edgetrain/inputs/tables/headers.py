@@ -1,0 +1,200 @@
+"""Find the table in a file: its sheet or its separator, and the row with the names of its columns."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from itertools import islice, pairwise
+from typing import Final
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.numbers import Cell, number_in
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
+from edgetrain.inputs.tables.sheets import Row, Sheet
+
+#: Rows among which the names are searched: a title, comments, or names of groups may precede them.
+TOP: Final = 100
+#: pandas' name for an index without a name.
+INDEX: Final = re.compile(r"__index_level_\d+__|Unnamed: \d+(\.\d+)*")
+#: Control characters. A file with a larger share of them is binary.
+BINARY: Final = 0.02
+CONTROL: Final = re.compile(r"[\x00-\x08\x0e-\x1a]")
+
+
+class NoTable(DataFileInvalid):
+    """A file has no rows of several columns."""
+
+
+@dataclass(frozen=True)
+class Header:
+    """The names of the columns, and the line that has them. Without one, `line` is the last before the first row."""
+
+    line: int
+    names: tuple[str, ...]
+    is_written: bool = True
+
+
+def read_top_rows(sheet: Sheet) -> list[Row]:
+    """Return the first rows that are not empty."""
+    return [*islice(((line, cells) for line, cells in sheet.rows() if any(map(read_cell_text, cells))), TOP)]
+
+
+def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) -> tuple[Sheet, list[Row], list[str]]:
+    """Return the sheet that is the table, its first rows, and the names of a workbook's other sheets that have content.
+
+    It is the one with some of the `known` names of columns, and with the most rows of equal width.
+
+    Raises:
+        NoTable: there is none.
+        DataFileInvalid: several sheets of a workbook have a known name.
+    """
+    candidates = [(sheet, top) for sheet in sheets if (top := _top_if_readable(sheet, sheets))]
+    text = "".join(read_cell_text(cell) for _, top in candidates[:1] for _, cells in top for cell in cells)
+    if len(CONTROL.findall(text)) > BINARY * len(text):
+        raise NoTable(f"{where} is not a table: expected text, a workbook or Parquet")
+    candidates = [(sheet, top) for sheet, top in candidates if sheet.separator != " " or _is_aligned(top)]
+
+    def rank(candidate: tuple[Sheet, list[Row]]) -> tuple[int, ...]:
+        sheet, top = candidate
+        width, rows = Counter(len(cells) for _, cells in top).most_common(1)[0]
+        return (
+            _find_row_of_names(top, known) is not None,
+            width > 1 and sheet.separator != " ",
+            rows * (width > 1),
+            sheet.separator != ",",
+            width,
+        )
+
+    if not candidates:
+        raise NoTable(f"{where} has no rows: expected a table")
+    sheet, top = max(candidates, key=rank)
+    others = [(other.name, rows) for other, rows in candidates if other is not sheet and not sheet.separator]
+    if tables := [name for name, rows in others if _find_row_of_names(rows, known) is not None]:
+        raise DataFileInvalid(
+            f"{where}: the sheets {listed([sheet.name, *tables])} have the table's columns: expected only one"
+        )
+    return sheet, top, [name for name, _ in others]
+
+
+def read_header(
+    where: str, sheet: Sheet, top: Sequence[Row], known: Collection[str], *, has_names: bool | None
+) -> Header:
+    """Return the names of the columns. Unless `has_names` says so, the first rows have to show whether there are any.
+
+    Raises:
+        DataFileInvalid: they do not.
+    """
+    named = None if has_names is False else _find_row_of_names(top, known)
+    width = max(_count_filled(cells) for _, cells in top)
+    full = [at for at, (_, cells) in enumerate(top) if 2 * _count_filled(cells) > width]
+    data = next((at for at in full if any(map(is_number, top[at][1]))), len(top))
+    at = (
+        named
+        if named is not None
+        else max((at for at in full if at < data), key=lambda at: _count_filled(top[at][1]), default=data)
+    )
+    line, cells = top[at]
+    below = [row for _, row in top[at + 1 :] if row != cells]
+    if has_names is None:
+        has_names = named is not None or not line or _are_names(f"{where}, {sheet.unit} {line}", cells, below)
+    if not has_names:
+        line, cells = top[full[0]]
+        return Header(line - 1, tuple(str(number + 1) for number in range(len(cells))), is_written=False)
+    names = _names(cells)
+    return Header(line, ("", *names) if _has_row_names(sheet, len(names), below) else names)
+
+
+def is_of_numbers(rows: Sequence[Sequence[Cell]], place: int) -> bool:
+    """Return whether most values of a column are numbers in these rows."""
+    values = [cells[place] for cells in rows if place < len(cells) and not is_gap(cells[place])]
+    return 2 * sum(map(is_number, values)) > len(values)
+
+
+def recurs(cell: Cell, rows: Sequence[Sequence[Cell]], place: int) -> bool:
+    """Return whether a cell's text is in the same column of one of these rows."""
+    return any(read_cell_text(cells[place]) == read_cell_text(cell) for cells in rows if place < len(cells))
+
+
+def _top_if_readable(sheet: Sheet, sheets: Sequence[Sheet]) -> list[Row]:
+    """Return the first rows. With a wrong separator, a quote may seem open: the first separator reports that."""
+    try:
+        return read_top_rows(sheet)
+    except DataFileInvalid:
+        if sheet is sheets[0]:
+            raise
+        return []
+
+
+def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]]) -> bool:
+    """Return whether a row has names: words above numbers, or words that its columns do not repeat."""
+    words = [at for at, cell in enumerate(cells) if not is_gap(cell) and not is_number(cell)]
+    numbers = [value for cell in cells if (value := number_in(cell, ".")) is not None]
+    new = [at for at in words if not recurs(cells[at], below, at)]
+    if any(is_of_numbers(below, at) for at in new):
+        return True
+    if not any(map(is_number, cells)):
+        return 2 * len(new) >= len(words)
+    steps = [later - earlier for earlier, later in pairwise(numbers)]
+    if (
+        steps
+        and min(steps) > 0
+        and len(set(steps)) == 1
+        and (new or len(steps) > 1)
+        and all(value.is_integer() for value in numbers)
+    ):
+        raise DataFileInvalid(
+            f"{where}: {listed([*map(read_cell_text, cells)])} may be names or an example: "
+            f"expected {option('header')} or {option('no_header')}"
+        )
+    return False
+
+
+def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:
+    """Return the row with the most known names and cells, or None. A number is a name only if the row counts from 0, as pandas does."""
+    wanted = {plain(name) for name in known}
+    ranks = []
+    for _, cells in top:
+        names = _names(cells)
+        counts = names == tuple(map(str, range(len(names))))
+        ranks.append(
+            (sum(plain(name) in wanted and (counts or not is_number(name)) for name in names), _count_filled(cells))
+        )
+    best = max(ranks)
+    return ranks.index(best) if best[0] else None
+
+
+def _names(cells: Sequence[Cell]) -> tuple[str, ...]:
+    # NumPy's savetxt writes the names as a comment.
+    return tuple(
+        INDEX.sub("", read_cell_text(cell).lstrip("# \ufeff" if not at else "")) for at, cell in enumerate(cells)
+    )
+
+
+def _count_filled(cells: Sequence[Cell]) -> int:
+    return sum(map(bool, map(read_cell_text, cells)))
+
+
+def _is_aligned(top: Sequence[Row]) -> bool:
+    """Return whether text with spaces has columns: two rows of one width, with a number. Prose has not."""
+    return any(
+        _count_filled(one) == _count_filled(two) > 1 and any(map(is_number, two))
+        for (_, one), (_, two) in pairwise(top)
+    )
+
+
+def _has_row_names(sheet: Sheet, names: int, rows: Sequence[Sequence[Cell]]) -> bool:
+    """Return whether each row begins with its own name, for which R's `write.table` writes no column name.
+
+    Between commas, the surplus cell may be the half of a number, so the names have to be quoted or count the rows.
+    """
+    firsts = [read_cell_text(cells[0]) for cells in rows]
+    if (
+        len(rows) < 2 - sheet.quotes_first
+        or any(len(cells) != names + 1 for cells in rows)
+        or not any(read_cell_text(cells[-1]) for cells in rows)
+    ):
+        return False
+    counts = firsts == [str(number + 1) for number in range(len(rows))]
+    return len(set(firsts)) == len(firsts) and (sheet.separator != "," or sheet.quotes_first or counts)

@@ -1,0 +1,94 @@
+"""Tell a table's measured columns from row numbers and ids, and choose those of a task that describes no `columns`."""
+
+import re
+from collections.abc import Collection, Sequence
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.clocks import are_unix_times, is_clock
+from edgetrain.inputs.tables.table import Table
+
+#: Names of columns that number the rows in databases and spreadsheets. (NO is a gas.)
+NUMBERING: Final = re.compile(
+    r"((row|object|sample|record|lfd)[ ._-]*(id|idx|index|nr|no|number)|id|idx|index|nr|no\.|row|#)\W*"
+)
+#: Names of other ids, such as `patient_id` and `PassengerId`.
+ID: Final = re.compile(r"(?i:(.*[\W_])?(id|uid|uuid)|id[\W_].*)|.*[a-z](Id|ID)")
+#: A time of day, or a day and a month.
+CLOCK: Final = re.compile(r"(?:[01]\d|2[0-3])\.[0-5]\d|(?:0[1-9]|[12]\d|3[01])\.(?:0[1-9]|1[0-2])")
+#: Fewest rows that show whether a column counts them.
+COUNTED: Final = 3
+#: float32 represents all whole numbers up to here.
+EXACT: Final = 2**24
+
+
+def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | None:
+    """Return why a column of numbers is not an input, or None. With `is_strict`, a name or a rising order is not reason enough."""
+    values, name = table.numbers(place).values, table.names[place]
+    values = values[~np.isnan(values)]
+    if len(values) < COUNTED:
+        return None if is_strict or name else "it has no name"
+    if (values % 1).any():
+        return "it has times or days, such as " + repr(padded) if (padded := _find_clock_cell(table, place)) else None
+    steps, count = np.diff(values), len(np.unique(values))
+    if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):
+        return "it counts the rows"
+    is_index = NUMBERING.fullmatch(plain(name)) if name else table.names.count("") <= 1 + (not is_strict)
+    if (is_index and count == len(values)) or (not is_strict and (ID.fullmatch(name) or (is_index and not name))):
+        return "it is an index or an id"
+    if not (np.abs(values) > EXACT).all():
+        return None
+    month, day = values // 100 % 100, values % 100
+    are_days = (
+        (values >= 19000101) & (values <= 21001231) & (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
+    ).all()
+    are_times = not is_strict and (steps >= 0).all() and are_unix_times(values)
+    is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= count
+    return f"it has dates, times or ids, such as {values[0]:.0f}" if are_days or are_times or is_too_long else None
+
+
+def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kept: Collection[int]) -> list[int]:
+    """Choose `count` columns of numbers among `places`. Surplus ones have to be empty, words or not measured, and not `kept`.
+
+    Raises:
+        DataFileInvalid: there are too few or too many, or one of them is an index.
+    """
+    places = [place for place in places if table.names[place] or not table.numbers(place).gaps.all()]
+    numbers = [place for place in places if place in kept or not np.isnan(table.numbers(place).values).all()]
+    certain, likely = (
+        [place for place in numbers if place in kept or not not_measured(table, place, is_strict=is_strict)]
+        for is_strict in (True, False)
+    )
+    timeless = [at for at in likely if at in kept or not is_clock(table.names[at], table.numbers(at).values)]
+    with_flags = [place for place in places if place in likely or table.flags(place)]
+    choices = certain, likely, numbers, places, with_flags, timeless
+    chosen = next((right for right in choices if len(right) == count), None)
+    if chosen is None:
+        words = [table.describe_column(place) for place in places if place not in numbers]
+        ignore = f"{option('ignore_column')} leaves one out"
+        raise DataFileInvalid(
+            f"{table.where}: {len(numbers)} input columns with numbers ({listed([*map(table.describe_column, numbers)]) or 'none'}"
+            f"{f'; there are none in {listed(words)}' if words else ''}): expected {count}, as examples of task {task} have this many "
+            f"numbers. {ignore if len(numbers) > count else 'A new task name generates a task for these columns'}"
+        )
+    for place in chosen:
+        if place not in certain and place in numbers:
+            raise DataFileInvalid(
+                f"{table.where}: {table.describe_column(place)} would be an input, but {not_measured(table, place, is_strict=True)}: "
+                f"expected {count} columns besides it, "
+                f"or {f'--keep-column {table.names[place]}' if table.names[place] else 'a name for it'}"
+            )
+    return chosen
+
+
+def _find_clock_cell(table: Table, place: int) -> str | None:
+    """Return a cell with a leading 0, if all cells look like `08.30`."""
+    if not all(CLOCK.fullmatch(read_cell_text(cell)) for cell in table.columns[place][:COUNTED]):
+        return None
+    texts = [*map(read_cell_text, distinct(table.columns[place])[0])]
+    return next((text for text in texts if text.startswith("0")), None) if all(map(CLOCK.fullmatch, texts)) else None

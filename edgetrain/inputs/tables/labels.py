@@ -1,0 +1,109 @@
+"""Read the labels of a table's rows."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import same_answers
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.table import Table, count_words, index_words
+
+#: Usual names of the column, the most likely first.
+USUAL: Final = ("label", "labels", "class", "target", "outcome")
+WITHOUT_LABEL: Final = "Skipped rows without a label"
+
+
+def label_remedy() -> str:
+    """Return what is expected of a table without the label column."""
+    return f"one, or another name with {option('label_column')}"
+
+
+def with_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Array]:
+    """Return the rows that have a label, and their classes.
+
+    Raises:
+        DataFileInvalid: a label is not a class.
+    """
+    numbers, wrong = number_classes(table, place, classes)
+    if wrong.any():
+        row = int(wrong.argmax())
+        label = read_cell_text(table.columns[place][row : row + 1].tolist()[0])
+        raise DataFileInvalid(f"{table.where}, {table.unit} {table.lines[row]} {classes.refusal(label)}{table.doubt}")
+    return table.drop_rows(numbers < 0, WITHOUT_LABEL), numbers[numbers >= 0]
+
+
+def number_classes(table: Table, place: int, classes: Classes) -> tuple[Array, Array]:
+    """Return each row's class or -1, and which rows have a label that is not a class."""
+    cells, codes = distinct(table.columns[place])
+    numbers = np.array(
+        [-1 if (number := classes.number_of(read_cell_text(cell))) is None else number for cell in cells], np.int64
+    )[codes]
+    gaps = table.numbers(place).gaps
+    if (unknown := (numbers < 0) & ~gaps).any():
+        texts = index_words(table, place)[0]
+        same = same_answers(classes.names, [texts[code] for code in np.unique(codes[~gaps])])
+        numbers = np.where(unknown, np.array([same.get(text, -1) for text in texts], np.int64)[codes], numbers)
+        if same.get("1") == 0 or same.get("0") == 1:
+            table.notes.append(("The labels 1 and 0 are read as yes and no, not as numbers of classes", table.name))
+    return numbers, (numbers < 0) & ~gaps
+
+
+def skip_new_classes(table: Table, place: int, classes: Classes) -> tuple[Table, Counter[str]]:
+    """Return the table without the rows of further classes, and their counts. It stays whole if a label is a mistake instead."""
+    numbers, unknown = number_classes(replace(table, notes=[]), place, classes)
+    counts = count_words(table, place, unknown)
+    known = [classes.names[number] for number in np.unique(numbers[numbers >= 0])]
+    is_garbled = bool(table.doubt) and not all(map(str.isascii, counts))
+    if not counts or is_garbled or len(classes.find_new([*known, *counts])) < len(counts):
+        return table, Counter()
+    return table.rows(~unknown), counts
+
+
+def with_numbers(table: Table, places: Sequence[int]) -> tuple[Table, Array]:
+    """Return the rows that have all their labels, and these, [rows, columns].
+
+    Raises:
+        DataFileInvalid: a label is not a number.
+    """
+    values = np.stack([(table.flags(place) or table.require_numbers(place)).values for place in places], 1)
+    unlabelled = np.asarray(np.isnan(values).any(1))
+    return table.drop_rows(unlabelled, WITHOUT_LABEL), values[~unlabelled]
+
+
+def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
+    """Return the one of these columns that has the labels if the user names none, and the reason.
+
+    Raises:
+        DataFileInvalid: the table does not show it.
+    """
+    named = [place for place in places if table.names[place]]
+
+    def has_words(at: int) -> bool:
+        is_repeated = 2 * len(distinct(table.columns[named[at]])[0]) <= len(table)
+        return table.has_header and bool(table.numbers(named[at]).words.any()) and is_repeated
+
+    at, why = choose_label(table.where, [table.names[place] for place in named], has_words)
+    return named[at], why
+
+
+def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bool]) -> tuple[int, str]:
+    """Do the same as `label_column` for the names of columns. `has_words` says whether the one at a position has repeated words."""
+    if len(names) < 2:  # input, label
+        raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
+    for usual in USUAL:
+        for at, name in enumerate(names):
+            if plain(name) == usual:
+                return at, "by its name"
+    if (words := next((name for at, name in enumerate(names[:-1]) if has_words(at)), None)) is not None:
+        raise DataFileInvalid(
+            f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: expected --label-column"
+        )
+    return len(names) - 1, "the last column"

@@ -1,0 +1,239 @@
+"""Match the classes and the inputs of two versions of a task by name.
+
+Stored examples are not standardised: a model does that itself. So a column's mean matters here only as the value that fills its gaps.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import accumulate
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import answers_among
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.values import number_of
+from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
+from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
+
+
+@dataclass(frozen=True)
+class NameMatch:
+    """Two lists of names. `places` has the position of each old name among the new ones, or None if it was removed."""
+
+    old: tuple[str, ...]
+    new: tuple[str, ...]
+    places: tuple[int | None, ...]
+
+    @property
+    def pairs(self) -> dict[int, int]:
+        """Return the new position for the old position of each name that remains."""
+        return {at: place for at, place in enumerate(self.places) if place is not None}
+
+    @property
+    def added(self) -> tuple[str, ...]:
+        """Return the names that only the new list has."""
+        kept = set(self.places)
+        return tuple(name for at, name in enumerate(self.new) if at not in kept)
+
+    @property
+    def removed(self) -> tuple[str, ...]:
+        """Return the names that only the old list has."""
+        return tuple(name for name, place in zip(self.old, self.places, strict=True) if place is None)
+
+    @property
+    def is_same(self) -> bool:
+        """Return whether both lists have the same names in the same order, however they are spelled."""
+        return self.places == tuple(range(len(self.new)))
+
+
+@dataclass(frozen=True)
+class OldInput:
+    """An input of the old model: `offset` plus the new inputs at the positions in `factors`, each times its factor."""
+
+    factors: Mapping[int, float] = field(default_factory=dict)
+    offset: float = 0.0
+
+
+@dataclass(frozen=True)
+class Inexact:
+    """Why an old input may be wrong in the examples whose new inputs have the values in `where`; without any, in all examples."""
+
+    reason: str
+    where: Mapping[int, float] = field(default_factory=dict)
+    #: True if only data with gaps that no input marks are affected.
+    needs_unmarked_gaps: bool = False
+
+    def find_rows(self, x: Array) -> Array:
+        """Return for each of the new model's examples whether it may be affected."""
+        return np.asarray((x.reshape(len(x), -1)[:, [*self.where]] == np.array([*self.where.values()], x.dtype)).all(1))
+
+
+@dataclass(frozen=True)
+class InputMatch:
+    """How the `inputs` of an old model follow from those of a new one. One that was removed has its mean.
+
+    `added` and `removed` are phrases such as `column Heat` and `category D of Line`.
+    """
+
+    old: Columns
+    new: Columns
+    inputs: tuple[OldInput, ...]
+    added: tuple[str, ...]
+    removed: tuple[str, ...]
+    inexact: tuple[Inexact, ...]
+
+    @property
+    def keeps_places(self) -> bool:
+        """Return whether each input has the same position in both models."""
+        return [next(iter(one.factors), None) for one in self.inputs] == [*range(self.new.width)]
+
+    @property
+    def keeps_test_rows(self) -> bool:
+        """Return whether owners draw their test rows by the same inputs. Those that a task has `added` have no part in that."""
+        old, new = (one.drop_added(np.arange(one.width)[None])[0].tolist() for one in (self.old, self.new))
+        return [next(iter(self.inputs[at].factors), None) for at in old] == [*new]
+
+    def encode_for_old(self, x: Array) -> npt.NDArray[np.float32]:
+        """Convert examples of the new model to those of the old one, [rows, inputs]. They are exact except as `inexact` says."""
+        flat, old = x.reshape(len(x), self.new.width), np.empty((len(x), self.old.width), np.float32)
+        for at, one in enumerate(self.inputs):
+            old[:, at] = flat[:, [*one.factors]] @ np.array([*one.factors.values()], np.float64) + one.offset
+        return old
+
+
+def match_names(old: Sequence[str], new: Sequence[str], *, are_values: bool = True) -> NameMatch:
+    """Match names that are equal, or else differ only in spelling. If they `are_values`, `1.0` is also `1`, and `yes` is `true`."""
+    spellings: list[Callable[[Sequence[str]], Sequence[Hashable]]] = [list, lambda names: [*map(plain, names)]]
+    if are_values:
+        spellings += [lambda names: [*map(number_of, names)], _read_answers]
+    pairs = {at: at for at in range(len(old))} if [*old] == [*new] else {}
+    for spell in spellings:
+        before, after = _place_unique(spell(old), {*pairs}), _place_unique(spell(new), {*pairs.values()})
+        pairs |= {at: after[key] for key, at in before.items() if key in after}
+    return NameMatch(tuple(old), tuple(new), tuple(map(pairs.get, range(len(old)))))
+
+
+def match_classes(old: TaskSpec, new: TaskSpec) -> NameMatch:
+    """Match the classes of two models, or the names of the numbers that they predict."""
+    return match_names(old.labels, new.labels)
+
+
+def find_columns(spec: TaskSpec) -> Columns | None:
+    """Return a model's columns, or its named inputs as columns of numbers. None: its inputs have no names."""
+    if (table := spec.preprocessing.get(TABLE_COLUMNS)) is not None:
+        return Columns.of_json(table)
+    names = spec.preprocessing.get(INPUT_NAMES)
+    return Columns(*map(Number, names)) if names else None
+
+
+def match_inputs(old: TaskSpec, new: TaskSpec) -> InputMatch | None:
+    """Match the inputs of two models. None: those of one have no names, so only their positions can be compared."""
+    before, after = find_columns(old), find_columns(new)
+    return None if before is None or after is None else match_columns(before, after)
+
+
+def match_columns(old: Columns, new: Columns) -> InputMatch:
+    """Match two encodings of a table. A column of another kind, unit or number of buckets counts as removed and added."""
+    names = match_names(old.names, new.names, are_values=False)
+    begins = [0, *accumulate(len(column.scales) + column.gaps for column in new.columns)]
+    inputs, inexact = list[OldInput](), list[Inexact]()
+    added, removed = [f"column {name}" for name in names.added], list[str]()
+    for before, place in zip(old.columns, names.places, strict=True):
+        change = "was removed" if place is None else _explain_other_meaning(before, new.columns[place])
+        if place is None or change:
+            inputs += [OldInput(offset=mean) for mean, _ in before.scales]
+            if before.gaps:
+                inputs.append(OldInput())
+            inexact.append(Inexact(f"column {before.name} {change}"))
+            if place is None:
+                removed.append(f"column {before.name}")
+            else:
+                added.append(f"column {before.name} (it {change})")
+            continue
+        after = new.columns[place]
+        parts = match_names(_name_inputs(before), _name_inputs(after))
+        inputs += _derive_inputs(before, after, parts, begins[place])
+        inexact += _list_inexact(before, after, parts, begins[place])
+        added += _describe_parts(after, parts.added, has_mark=after.gaps and not before.gaps)
+        removed += _describe_parts(before, parts.removed, has_mark=before.gaps and not after.gaps)
+    if texts := sorted({*old.missing} ^ {*new.missing}):
+        inexact.append(Inexact(f"only one of the versions reads {listed(texts)} as a gap"))
+    return InputMatch(old, new, tuple(inputs), tuple(added), tuple(removed), tuple(inexact))
+
+
+def _read_answers(names: Sequence[str]) -> list[bool | None]:
+    answers = answers_among(names)
+    return [answers.get(plain(name)) for name in names]
+
+
+def _place_unique(keys: Sequence[Hashable], taken: set[int]) -> dict[Hashable, int]:
+    """Return the position of each key that occurs only once outside the `taken` positions."""
+    free = [(key, at) for at, key in enumerate(keys) if key is not None and at not in taken]
+    counts = Counter(key for key, _ in free)
+    return {key: at for key, at in free if counts[key] == 1}
+
+
+def _explain_other_meaning(old: Column, new: Column) -> str | None:
+    if type(old) is not type(new):
+        return f"was a {type(old).__name__.lower()} and is now a {type(new).__name__.lower()}"
+    if isinstance(old, Number) and isinstance(new, Number) and old.unit and new.unit and old.unit != new.unit:
+        return f"was in {old.unit} and is now in {new.unit}"
+    if isinstance(old, Text) and isinstance(new, Text) and old.buckets != new.buckets:
+        return f"had {old.buckets:,} buckets and now has {new.buckets:,}"
+    return None
+
+
+def _name_inputs(column: Column) -> list[str]:
+    """Return a name for each input of a column, except for its mark of gaps."""
+    if isinstance(column, Text):
+        return [f"bucket {at}" for at in range(column.buckets)]
+    if isinstance(column, Date):
+        return [part + wave for part in column.parts for wave in ([""] if part == TREND else [" sine", " cosine"])]
+    return [*map(str, column.values)] if isinstance(column, Category) else ["number"]
+
+
+def _describe_parts(column: Column, names: Sequence[str], *, has_mark: bool = False) -> list[str]:
+    parts = [f"category {name}" if isinstance(column, Category) else f"the {name.split()[0]}" for name in names]
+    if has_mark:
+        parts.append("the gaps")
+    return [f"{part} of {column.name}" for part in dict.fromkeys(parts)]
+
+
+def _derive_inputs(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[OldInput]:
+    """Yield the old inputs of a column whose new inputs start at `begin`. The mark of a gap turns the new filling into the old one."""
+    scales = new.scales
+    mark = begin + len(scales)
+    for (mean, _), place in zip(old.scales, parts.places, strict=True):
+        if place is None:
+            yield OldInput(offset=mean)
+        else:
+            refill = float(np.float32(mean)) - float(np.float32(scales[place][0]))
+            yield OldInput({begin + place: 1.0, **({mark: refill} if new.gaps and refill else {})})
+    if old.gaps:
+        yield OldInput({mark: 1.0} if new.gaps else {})
+
+
+def _list_inexact(old: Column, new: Column, parts: NameMatch, begin: int) -> Iterator[Inexact]:
+    """Yield what the new inputs of a column, which start at `begin`, do not say about its old ones."""
+    filled = {begin + at: mean for at, (mean, _) in enumerate(new.scales)}
+    mark, scales = begin + len(filled), old.scales
+    if parts.removed:
+        unknown = {**filled, **({mark: 0.0} if new.gaps else {})} if isinstance(new, Category) else {}
+        yield Inexact(f"the task no longer has {listed(_describe_parts(old, parts.removed))}", unknown)
+    if isinstance(old, Date) and isinstance(new, Date) and old.zone and new.zone and old.zone != new.zone:
+        yield Inexact(f"the time zone of {old.name} was {old.zone} and is now {new.zone}")
+    if isinstance(new, Number) and new.mean is None:
+        return
+    if isinstance(old, Number) and old.mean is None:
+        yield Inexact(
+            f"the older version refuses gaps in {old.name}", {mark: 1.0} if new.gaps else filled, not new.gaps
+        )
+    elif not new.gaps and (old.gaps or any(scales[at][0] != filled[begin + to] for at, to in parts.pairs.items())):
+        yield Inexact(
+            f"gaps in {old.name} are not marked, and the versions encode them differently",
+            filled,
+            needs_unmarked_gaps=True,
+        )

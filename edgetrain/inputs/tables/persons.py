@@ -1,0 +1,63 @@
+"""Tell which rows of tables are of the same person, by a column of ids as people type them."""
+
+import hashlib
+import re
+import unicodedata
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.option_words import option
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.table import Table
+
+#: A number for each row, which the rows of one person share.
+Persons = npt.NDArray[np.int64]
+WITHOUT_PERSON: Final = "Skipped rows without a person"
+#: What a spreadsheet appends to a whole number.
+NO_FRACTION: Final = re.compile(r"(?<=\d)[.,]0$")
+PARTS: Final = re.compile(r"(\d+)|[^\W\d_]+")
+
+
+def person_id(text: str) -> str:
+    """Return what the spellings of an id have in common: `P-007` is `p 7`, and `7.0` is `7`. It is empty without letters and digits.
+
+    In doubt two spellings are one person, which protects both of them more.
+    """
+    bare = NO_FRACTION.sub("", "".join(unicodedata.normalize("NFKD", text).casefold().split()))
+    return "".join(
+        f"{''.join(str(int(digit)) for digit in part[1]).lstrip('0')}." if part[1] else part[0]
+        for part in PARTS.finditer(bare)
+    )
+
+
+def with_persons(table: Table, column: str) -> Table:
+    """Return the table without the rows that name nobody. They may be of anyone, who would then count twice.
+
+    Raises:
+        DataFileInvalid: it has no such column.
+    """
+    place = _place(table, column)
+    cells, codes = distinct(table.columns[place])
+    is_blank = np.array([not person_id(read_cell_text(cell)) for cell in cells], np.bool_)
+    return table.drop_rows(table.numbers(place).gaps | is_blank[codes], WITHOUT_PERSON)
+
+
+def person_keys(table: Table, column: str) -> Persons:
+    """Return a number for each row that depends only on its person's id, and so is the same in every file."""
+    cells, codes = distinct(table.columns[_place(table, column)])
+    digests = (hashlib.sha256(person_id(read_cell_text(cell)).encode()).digest()[:8] for cell in cells)
+    return np.frombuffer(b"".join(digests), "<i8")[codes]
+
+
+def number_persons(tables: Sequence[Table], column: str | None) -> Persons:
+    """Return the person of each row of these tables, in their order, as numbers from 0. Without a column each row is a person."""
+    if column is None or not tables:
+        return np.arange(sum(map(len, tables)))
+    return np.unique(np.concatenate([person_keys(table, column) for table in tables]), return_inverse=True)[1]
+
+
+def _place(table: Table, column: str) -> int:
+    return table.place(column, f"one for {option('person_column')}")

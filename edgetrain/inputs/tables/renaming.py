@@ -1,0 +1,42 @@
+"""Give a table's columns and values the names that a task has for them."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+import numpy as np
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.values import number_of
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.table import Table
+
+
+def apply_renames(table: Table, columns: Mapping[str, str], values: Mapping[str, Mapping[str, str]]) -> Table:
+    """Return the table with new names of `columns`, and new `values` in the columns that then have these names.
+
+    A file may have the new names already.
+
+    Raises:
+        DataFileInvalid: it has neither name of a column.
+    """
+    names, cells = [*table.names], [*table.columns]
+    for old, new in columns.items():
+        if table.find(old) is not None or table.find(new) is None:
+            names[table.place(old, "one for rename_columns")] = new
+    table = replace(table, names=tuple(names))
+    for name, changes in values.items():
+        place, wanted = table.place(name, "one for rename_values"), {_key(old): new for old, new in changes.items()}
+        different, codes = distinct(cells[place])
+        keys = [_key(read_cell_text(cell)) for cell in different]
+        cells[place] = np.array([wanted.get(key, cell) for key, cell in zip(keys, different, strict=True)], object)[
+            codes
+        ]
+        for old in (old for old in changes if _key(old) not in keys):
+            table.notes.append((f"rename_values has {old!r} for {name}, which no row has", table.name))
+    return replace(table, columns=cells, _read={}) if values else table
+
+
+def _key(text: str) -> str | float:
+    """Return what the spellings of a value have in common: `1` is `1.0`, and `F` is `f`."""
+    number = number_of(text)
+    return plain(text) if number is None else number

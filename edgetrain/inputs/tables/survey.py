@@ -1,0 +1,294 @@
+"""Propose the encoding of a column from its cells in all clients' tables, one table after the other."""
+
+import math
+import re
+import shlex
+from dataclasses import dataclass, field
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import one_spelling
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock, is_in_order, measure_duration
+from edgetrain.inputs.tables.columns import (
+    BUCKETS,
+    MAX_TEXT_INPUTS,
+    TREND,
+    Category,
+    Column,
+    Date,
+    Number,
+    Text,
+    without_unit,
+)
+from edgetrain.inputs.tables.dates import DAY, YEAR, choose_zone, day_orders, may_have_zone, parse_moment
+from edgetrain.inputs.tables.inputs import COUNTED, ID, not_measured
+from edgetrain.inputs.tables.marks import WrittenMarks
+from edgetrain.inputs.tables.table import Table, index_words
+from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds
+from edgetrain.inputs.tables.words import UNSPACED
+
+#: A column with more different words is not expanded into inputs.
+MAX_CATEGORIES: Final = 100
+#: Up to this many different values are categories, even if some are numbers, or each occurs seldom.
+FEW: Final = 20
+#: Different words that a survey remembers.
+REMEMBERED: Final = 1_000
+#: A column with a smaller share of words is one of numbers with mistakes.
+STRAY: Final = 0.1
+#: A number after a currency sign, or before a unit.
+WITH_UNIT: Final = re.compile(r"[-(]?([$€£¥₹]) ?[-\d.,' ]+\)?|[-+\d.,' ]*\d ?([^\d\s.,:/+-][^\d\s]{0,7})")
+#: Parts of a date -> the days that the dates have to cover, so that later ones are like them.
+SPANS: Final = {"weekday": 13, "season": 360, TREND: 720}
+#: A log shows no daily cycle if all its times are within this many days, or if no recording lasts this many seconds.
+MIN_LOGGED_DAYS: Final = 2
+MIN_RECORDING: Final = DAY / 4
+#: The variance that rounding alone can give equal numbers, relative to their square.
+ROUNDING: Final = 1e-20
+#: Digits of a mean after the first digit of the standard deviation.
+DIGITS: Final = 3
+#: Most cells of free text have this many words. Two letters of a script without spaces count as one.
+MIN_WORDS: Final = 3
+MIN_BUCKETS: Final = 256
+IS_TEXT: Final = "it looks like free text"
+IS_EMPTY: Final = "it is empty"
+HAS_NO_NAME: Final = "it has no name"
+TOO_MANY_VALUES: Final = f"it has more than {REMEMBERED:,} different values"
+
+
+def explain_left_out(name: str, reason: str) -> str:
+    """Return why a column is no input, with the option that makes it one, if there is any."""
+    if reason in (IS_TEXT, TOO_MANY_VALUES):
+        return f"{reason} (use --text-column {shlex.quote(name)} to learn from its words)"
+    return reason if reason in (IS_EMPTY, HAS_NO_NAME) else f"{reason} (use --keep-column to change it)"
+
+
+def choose_buckets(cells: int) -> int:
+    """Return the buckets for each column of text, if they have this many cells together. The table can then still double."""
+    buckets = BUCKETS
+    while buckets > MIN_BUCKETS and 2 * cells * buckets > MAX_TEXT_INPUTS:
+        buckets //= 2
+    return buckets
+
+
+def date_parts(days: float, *, has_times: bool) -> list[str]:
+    """Return the parts that a model can learn from dates that cover this many days."""
+    parts = [part for part, span in SPANS.items() if days >= span]
+    return ["hour", *parts] if has_times else parts
+
+
+@dataclass
+class Spread:
+    """Mean and variance of numbers, computed from those of each client, without combining the numbers of different clients."""
+
+    count: int = 0
+    mean: float = 0.0
+    squares: float = 0.0
+    low: float = math.inf
+    high: float = -math.inf
+
+    def add(self, numbers: Array) -> None:
+        """Add a client's numbers, except NaN."""
+        if len(numbers := numbers[~np.isnan(numbers)]):
+            mean, total = float(numbers.mean()), self.count + len(numbers)
+            apart = mean - self.mean
+            self.squares += float(((numbers - mean) ** 2).sum()) + apart**2 * self.count * len(numbers) / total
+            self.mean, self.count = self.mean + apart * len(numbers) / total, total
+            self.low, self.high = min(self.low, numbers.min()), max(self.high, numbers.max())
+
+    @property
+    def scale(self) -> tuple[float, float]:
+        """Return the mean and the standard deviation with the digits that count. That of equal numbers is 1."""
+        variance = self.squares / self.count
+        # Both are rounded twice, so that the order of the sums does not decide a tie.
+        deviation = float(f"{math.sqrt(variance):.9g}") if variance > ROUNDING * self.mean**2 else 1.0
+        digits = DIGITS - math.floor(math.log10(deviation))
+        return round(round(self.mean, digits + 5), digits) + 0.0, float(f"{deviation:.{DIGITS + 1}g}")
+
+
+@dataclass
+class ColumnSurvey:
+    """What the cells of a column are. `is_kept`: the user wants it as an input; `is_text`: as free text."""
+
+    name: str
+    is_kept: bool = False
+    is_text: bool = False
+    #: Whether a table's type says that it has categories.
+    is_categorical: bool = False
+    #: Codes that are equal as numbers (`find_twins`), in a table without words.
+    twins: list[str] = field(default_factory=list)
+    marks: WrittenMarks = field(default_factory=WrittenMarks)
+    values: int = 0
+    gaps: int = 0
+    numbers: Spread = field(default_factory=Spread)
+    #: Its different texts by their plain form, and how many different ones each table has, added up.
+    texts: dict[str, str] = field(default_factory=dict)
+    different: int = 0
+    #: The beginning of a message about its first word, and one about numbers with two readings.
+    word: str = ""
+    doubt: str = ""
+    #: Why each table's numbers are not measurements, or None.
+    reasons: list[str | None] = field(default_factory=list)
+    #: Its tables whose words are all dates, or all have one unit: the dates' cells with their clients, and the numbers by unit.
+    dates: list[tuple[Table, Array | None]] = field(default_factory=list)
+    units: dict[str, Spread] = field(default_factory=dict)
+    #: Its values in tables in which they are the numbers of a clock.
+    clock_values: int = 0
+    #: Whether the proposal leaves out the year of its dates, because it only rises.
+    drops_year: bool = False
+
+    def add(self, table: Table, place: int, clients: Array | None = None) -> None:
+        """Add a table's cells. `clients` has a number for each row, if the table is that of several."""
+        numbers = table.numbers(place)
+        words = numbers.words
+        self.is_categorical = self.is_categorical or place in table.categorical
+        self.values, self.gaps = self.values + int((~numbers.gaps).sum()), self.gaps + int(numbers.gaps.sum())
+        if self.is_text:
+            return
+        self.numbers.add(numbers.values)
+        self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
+        if not words.any():
+            texts = [*map(read_cell_text, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
+            texts = self._with_twins(table, place, texts) if len(texts) <= MAX_CATEGORIES else texts
+            self.marks.add(table, place)
+            self._count_clock(numbers.values, clients)
+            self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
+        else:
+            every, codes = index_words(table, place)
+            texts = [every[code] for code in np.unique(codes[~numbers.gaps])]
+            self.word = self.word or table.cell(int(words.argmax()), place)
+            self._add_words(table, place, [every[code] for code in np.unique(codes[words])], clients)
+        self.different += len(texts)
+        for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
+            self.texts.setdefault(plain(text), " ".join(text.split()))
+
+    def proposal(self, buckets: int = BUCKETS) -> Column | str:
+        """Return the column's encoding, or why it is left out. `buckets` are for text.
+
+        Raises:
+            DataFileInvalid: the cells do not show what the column is; the message names the options that decide.
+        """
+        words, gaps, count = self.values - self.numbers.count, self.gaps > 0, len(self.texts)
+        if self.is_text:
+            return Text(self.name, buckets)
+        if not self.values:
+            return IS_EMPTY
+        if self.is_categorical or (self.twins and count <= (MAX_CATEGORIES if self.has_leading_zeros else FEW)):
+            return self._category()
+        clock = IS_CLOCK if 2 * self.clock_values > self.values and not self.is_kept else None
+        if not words:
+            if self.doubt:
+                raise DataFileInvalid(self.doubt)
+            reason = self.reasons[0] if self.reasons and all(self.reasons) and not self.is_kept else None
+            return reason or clock or Number(self.name, *self.numbers.scale, gaps, "", *self.marks.common)
+        if sum(len(table) for table, _ in self.dates) >= self.values:
+            return self._date()
+        if count > FEW and [spread.count for spread in self.units.values()] == [self.values]:
+            ((unit, spread),) = self.units.items()
+            return clock or Number(self.name, *spread.scale, gaps, unit, *self.marks.common)
+        if count > FEW and (
+            words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
+        ):
+            raise DataFileInvalid(
+                f"{self.word}, and most are numbers: expected a number{for_gaps()}, or {option('ignore_column')}"
+            )
+        return self._category()
+
+    @property
+    def words(self) -> list[str]:
+        """Return its different values, with one spelling of yes and one of no."""
+        return [*dict.fromkeys(one_spelling(self.texts.values()).values())]
+
+    @property
+    def has_leading_zeros(self) -> bool:
+        """Return whether one of its twins is written like `007`."""
+        return any(re.match(r"0\d", text) for text in self.twins)
+
+    def _count_clock(self, values: Array, clients: Array | None) -> None:
+        if is_clock(self.name, values, clients):
+            self.clock_values += int((~np.isnan(values)).sum())
+
+    def _with_twins(self, table: Table, place: int, numbers: list[str]) -> list[str]:
+        """Return the different numbers of a column without words, with each spelling of those that are codes."""
+        every, codes = index_words(table, place)
+        texts = [*dict.fromkeys(every[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
+        self.twins += [text for text in texts if text not in numbers]
+        return texts if len(texts) > len(numbers) else numbers
+
+    def _category(self) -> Category | str:
+        count = len(self.texts)
+        different = count if count <= REMEMBERED else self.different
+        is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
+        if (is_free or count > MAX_CATEGORIES) and not self.is_kept and self._has_sentences():
+            return IS_TEXT
+        if count > REMEMBERED:
+            return TOO_MANY_VALUES
+        if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
+            return "it has ids or free text"
+        if count > MAX_CATEGORIES and not self.is_kept:
+            return f"it has more than {MAX_CATEGORIES:,} categories"
+        are_numbers = self.numbers.count == self.values
+        return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
+
+    def _has_sentences(self) -> bool:
+        lengths = (len(text.split()) + len(UNSPACED.findall(text)) // 2 for text in self.texts)
+        return 2 * sum(length >= MIN_WORDS for length in lengths) > len(self.texts)
+
+    def _date(self) -> Date | str:
+        cells = [cell for table, _ in self.dates for cell in distinct(table.columns[0])[0]]
+        orders, day_first = day_orders(cells).keys(), self.dates[0][0].day_first
+        if day_first is None and orders == {None}:
+            raise DataFileInvalid(
+                f"{self.word}, and no date shows whether the day is first: expected {option('date_order', 'day-first')} or month-first"
+            )
+        day_first = True in orders if day_first is None and orders else day_first
+        moments = (parse_moment(cell, day_first=bool(day_first)) for cell in cells if may_have_zone(cell))
+        offsets = {moment.utcoffset() for moment in moments if moment is not None}
+        zone = choose_zone(offset.total_seconds() for offset in offsets if offset is not None)
+        years, has_times, ordered, longest = Spread(), False, 0, 0.0
+        for table, clients in self.dates:
+            seconds = read_seconds(table, 0, DateRule(day_first, zone))
+            years.add(seconds / YEAR)
+            has_times = has_times or bool(np.nansum(seconds % DAY))
+            ordered += len(table) * is_in_order(seconds, clients)
+            longest = max(longest, measure_duration(seconds, clients))
+        days = (years.high - years.low) * YEAR / DAY
+        parts = date_parts(math.inf if self.is_kept else days, has_times=has_times)
+        if 2 * ordered > self.values + self.gaps and not self.is_kept:
+            if days < MIN_LOGGED_DAYS or longest < MIN_RECORDING:
+                return IS_CLOCK
+            self.drops_year, parts = TREND in parts, [part for part in parts if part != TREND]
+        mean, deviation = years.scale if TREND in parts else (0.0, 1.0)
+        return (
+            Date(self.name, parts, mean, deviation, day_first, self.gaps > 0, zone)
+            if parts
+            else "its dates cover less than two weeks"
+        )
+
+    def _add_words(self, table: Table, place: int, words: list[str], clients: Array | None) -> None:
+        dated = [
+            any(parse_moment(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]
+        ]
+        if 2 * sum(dated) > len(dated):
+            cells = Table(
+                table.where,
+                table.name,
+                (table.describe_column(place),),
+                [table.columns[place]],
+                table.lines,
+                table.unit,
+                missing=table.missing,
+                day_first=table.day_first,
+            )
+            self.dates.append((cells, clients))
+        elif (match := WITH_UNIT.fullmatch(words[0])) is not None:
+            unit = match[1] or match[2]
+            bare = without_unit(table, place, unit)
+            self.units.setdefault(unit, Spread()).add(bare.numbers(place).values)
+            self.marks.add(bare, place)
+            self._count_clock(bare.numbers(place).values, clients)

@@ -1,0 +1,273 @@
+"""A table in memory: named columns of cells, and what was left out while it was read."""
+
+import math
+import re
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import groupby
+from typing import Any, Final, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import answers_among
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.numbers import Cell, Mark, number_in
+from edgetrain.common.text.option_words import or_option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import (
+    THOUSANDS,
+    Numbers,
+    distinct,
+    is_number,
+    parse_numbers,
+    plain_numbers,
+    proofs,
+    quote_cell,
+    read_cell_text,
+)
+
+#: A number that may be a code, and the fraction of a whole number.
+CODE: Final = re.compile(r"[0-9]+(\.[0-9]+)?")
+ZEROS: Final = re.compile(r"\.0+$")
+
+
+@dataclass(frozen=True)
+class Table:
+    """`columns` has an array of cells for each of `names`, which are empty where a column has none, and 1, 2, ... without a header.
+
+    `where` is the beginning of error messages, and `name` the table's name in notes. `lines` are the rows' numbers in the file, which
+    counts in this `unit`. `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
+    """
+
+    where: str
+    name: str
+    names: tuple[str, ...]
+    columns: Sequence[Array]
+    lines: npt.NDArray[np.int64]
+    unit: str = "row"
+    has_header: bool = True
+    #: That of text; empty for a workbook.
+    separator: str = ","
+    missing: Collection[str] = ()
+    #: The decimal mark and the order of dates, if the user names them.
+    decimal: Mark | None = None
+    day_first: bool | None = None
+    #: The columns' units, if a row below the names has them.
+    units: tuple[str, ...] = ()
+    #: The positions of the columns whose type says that they have categories, even if these are numbers.
+    categorical: Collection[int] = ()
+    notes: list[tuple[str, str]] = field(default_factory=list)
+    #: A remark about a guessed encoding, for the end of error messages.
+    doubt: str = ""
+    _read: dict[int, Numbers] = field(default_factory=dict)
+
+    def __len__(self) -> int:
+        return len(self.lines)
+
+    def rows(self, rows: slice | Array) -> "Table":
+        """Return a table with some of the rows."""
+        return replace(self, columns=[column[rows] for column in self.columns], lines=self.lines[rows], _read={})
+
+    def describe_column(self, place: int) -> str:
+        """Return a column's name for a message."""
+        name = self.names[place]
+        return f"column {place + 1} (without a name)" if not name else name if self.has_header else f"column {name}"
+
+    def cell(self, row: int, place: int) -> str:
+        """Return the beginning of an error message about a cell."""
+        return f"{self.where}, {self.unit} {self.lines[row]}: {self.describe_column(place)} is {quote_cell(self.columns[place][row])}"
+
+    def find(self, name: str) -> int | None:
+        """Return the position of the column with this name, in any letter case unless several differ only in that.
+
+        Raises:
+            DataFileInvalid: several have it.
+        """
+        same = [at for at, own in enumerate(self.names) if own == name]
+        same = same or [at for at, own in enumerate(self.names) if own and plain(own) == plain(name)]
+        if len(same) > 1:
+            raise DataFileInvalid(f"{self.where}: {len(same)} columns are named {name}: expected only one")
+        return same[0] if same else None
+
+    def place(self, name: str, remedy: str) -> int:
+        """Return the result of `find`.
+
+        Raises:
+            DataFileInvalid: there is no such column; the message has the `remedy`.
+        """
+        place = self.find(name)
+        if place is None:
+            found = f"found {listed([own for own in self.names if own]) or 'no names'}"
+            found = (
+                found
+                if self.has_header
+                else f"the file has no header, so its columns are called 1 to {len(self.names)}"
+            )
+            raise DataFileInvalid(f"{self.where}: there is no column {name}: expected {remedy}; {found}{self.doubt}")
+        return place
+
+    def numbers(self, place: int) -> Numbers:
+        """Return a column's numbers. Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'."""
+        if place not in self._read:
+            is_plain = self.decimal == "." or (self.decimal is None and self.separator == ",")
+            quick = plain_numbers(self.columns[place], self.missing) if is_plain else None
+            self._read[place] = quick or self._with_a_mark(place)
+        return self._read[place]
+
+    def flags(self, place: int) -> Numbers | None:
+        """Return a column as 1 and 0 if it has words, and all its values mean yes or no."""
+        numbers = self.numbers(place)
+        if not numbers.words.any():
+            return None
+        texts, codes = index_words(self, place)
+        answers = answers_among(texts[code] for code in np.unique(codes[~numbers.gaps]))
+        values = np.array([answers.get(plain(text), np.nan) for text in texts], np.float64)[codes]
+        flags = Numbers(np.where(numbers.gaps, np.nan, values), numbers.gaps)
+        return None if flags.words.any() else flags
+
+    def require_numbers(self, place: int, remedy: str = "") -> Numbers:
+        """Return a column that has only numbers and gaps.
+
+        Raises:
+            DataFileInvalid: a cell is something else, or has two readings.
+        """
+        numbers = self.numbers(place)
+        if numbers.doubt:
+            cells = self.columns[place].tolist()
+            is_there = numbers.doubted is not None and numbers.doubted in cells
+            where = self.cell(cells.index(numbers.doubted), place) if is_there else self.where
+            raise DataFileInvalid(f"{where}: {numbers.doubt}")
+        if numbers.words.any():
+            raise DataFileInvalid(f"{self.cell(int(numbers.words.argmax()), place)}: expected a number{remedy}")
+        return numbers
+
+    def note(self, remark: str, rows: npt.NDArray[np.bool_]) -> None:
+        """Add a remark about some rows, if there are any."""
+        if rows.any():
+            self.notes.append((remark, f"{self.name}, {format_lines(self.unit, self.lines[rows].tolist())}"))
+
+    def drop_rows(self, rows: npt.NDArray[np.bool_], remark: str) -> Self:
+        """Return the table without some rows, which the remark names."""
+        if not rows.any():
+            return self
+        self.note(remark, rows)
+        read = {
+            place: replace(old, values=old.values[~rows], gaps=old.gaps[~rows])
+            for place, old in self._read.items()
+            if not old.words[rows].any()
+        }
+        return replace(self, columns=[cells[~rows] for cells in self.columns], lines=self.lines[~rows], _read=read)
+
+    def _with_a_mark(self, place: int) -> Numbers:
+        if self.decimal is not None:
+            return parse_numbers(self.columns[place], self.decimal, self.missing)
+        cells, name = distinct(self.columns[place])[0], self.describe_column(place)
+        own = proofs(cells)
+        if own:
+            doubt = f"{name} has {own['.']!r} and {own[',']!r}: expected one decimal mark" if len(own) > 1 else ""
+            return replace(
+                parse_numbers(self.columns[place], next(iter(own)), self.missing),
+                doubt=doubt,
+                doubted=[*own.values()][-1],
+            )
+        marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
+        if marked is None or (self.separator == "," and "." in marked):
+            return parse_numbers(self.columns[place], ".", self.missing)
+        marks: set[Mark] = {mark for column in self.columns for mark in _proofs_of_numbers(column)}
+        mark: Mark = "," if marks == {","} else "."
+        numbers, doubt = parse_numbers(self.columns[place], mark, self.missing), ""
+        if len(marks) != 1:
+            low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
+            doubt = (
+                f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: expected '{marked}0' or "
+                f"'{high:.10g}'{or_decimal_mark()}"
+            )
+        elif mark in marked and any(
+            isinstance(cell, str) and len(cell) == len("100") and cell.isdigit() for cell in cells
+        ):
+            doubt = (
+                f"{name} has whole numbers and {marked!r}, which may have a separator between thousands: expected '{marked}0' if it is a "
+                f"fraction, or whole numbers without separators{or_decimal_mark()}"
+            )
+        return replace(numbers, doubt=doubt, doubted=marked)
+
+
+def table_of_frame(name: str, frame: Any) -> Table:
+    """Return a DataFrame of pandas as a table, whose rows count from 0."""
+    series = [frame.iloc[:, at] for at in range(frame.shape[1])]
+    columns = [
+        one.to_numpy(np.float64, na_value=np.nan)
+        if one.dtype.kind in "fiu"
+        else one.astype(object).to_numpy(na_value=None)
+        for one in series
+    ]
+    is_typed = any(one.dtype.kind in "fiu" for one in series)  # otherwise it may have been read as text
+    categorical = {
+        at
+        for at, (one, cells) in enumerate(zip(series, columns, strict=True))
+        if one.dtype.name == "category" or (is_typed and cells.dtype == object and _are_codes(cells))
+    }
+    return Table(name, name, tuple(map(str, frame.columns)), columns, np.arange(len(frame)), categorical=categorical)
+
+
+def _are_codes(cells: Array) -> bool:
+    """Return whether all values are digits that are kept as text, such as postal codes."""
+    return all(cell is None or (isinstance(cell, str) and cell.isdecimal()) for cell in cells)
+
+
+def index_words(table: Table, place: int) -> tuple[list[str], Array]:
+    """Return a column's different texts, and each cell's position among them. Numbers have one form, except those of `find_twins`."""
+    cells, codes = distinct(table.columns[place])
+    values = np.empty(len(cells))
+    values[codes] = table.numbers(place).values
+    twins = find_twins(cells, values.tolist(), has_words=bool(table.numbers(place).words.any()))
+    return [
+        read_cell_text(cell if math.isnan(value) or cell in twins else value)
+        for cell, value in zip(cells, values.tolist(), strict=True)
+    ], codes
+
+
+def count_words(table: Table, place: int, rows: npt.NDArray[np.bool_]) -> Counter[str]:
+    """Count a column's texts in some rows."""
+    if not rows.any():
+        return Counter()
+    texts, codes = index_words(table, place)
+    return Counter(texts[code] for code in codes[rows].tolist())
+
+
+def find_twins(cells: Sequence[Cell], values: Sequence[float], *, has_words: bool) -> set[Cell]:
+    """Return the codes among a column's different cells that are equal as numbers, such as `007` and `7`, or `250.1` and `250.10`.
+
+    Programs write whole numbers in both ways, so `250` and `250.0` count only in a column that `has_words`, and fractions such as `250.1`.
+    """
+    spellings: dict[float, list[str]] = {}
+    for cell, value in zip(cells, values, strict=True):
+        if isinstance(cell, str) and not math.isnan(value) and CODE.fullmatch(cell.strip()):
+            spellings.setdefault(value, []).append(cell)
+    twins: set[Cell] = set()
+    counts_zeros = has_words and any(value % 1 for value in spellings)
+    for same in spellings.values():
+        if len(same) > 1 and len({cell.strip() if counts_zeros else ZEROS.sub("", cell.strip()) for cell in same}) > 1:
+            twins.update(same)
+    return twins
+
+
+def or_decimal_mark() -> str:
+    """Return the option that decides between a number's two readings, for the end of a message."""
+    return or_option("decimal_mark", "point", "comma")
+
+
+def format_lines(unit: str, lines: Sequence[int]) -> str:
+    """Format rising numbers of lines, such as `lines 4, 7-9`."""
+    runs = ([line for _, line in run] for _, run in groupby(enumerate(lines), lambda pair: pair[1] - pair[0]))
+    noun = f"{unit}s" if len(lines) > 1 else unit
+    return f"{noun} " + ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)
+
+
+def _proofs_of_numbers(column: Array) -> dict[Mark, str]:
+    """Return the decimal marks of a column that has mostly numbers."""
+    cells = distinct(column)[0]
+    return proofs(cells) if 2 * sum(map(is_number, cells[:100])) > len(cells[:100]) else {}

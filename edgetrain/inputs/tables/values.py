@@ -1,0 +1,274 @@
+"""Read a column's cells as the numbers, categories or dates that a task expects, by what is known from its training data."""
+
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import EVERY, answers_among, place_answers, same_answers
+from edgetrain.common.text.names import SHOWN, listed, plain
+from edgetrain.common.text.numbers import Cell
+from edgetrain.common.text.option_words import option, or_option
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import (
+    NO_NUMBER,
+    THOUSANDS,
+    Numbers,
+    distinct,
+    gap_numbers,
+    is_gap,
+    plain_numbers,
+    proofs,
+    read_cell_text,
+)
+from edgetrain.inputs.tables.dates import (
+    LOCAL,
+    MONTHS,
+    UNORDERED,
+    count_seconds,
+    day_orders,
+    has_only_time,
+    parse_milliseconds,
+    parse_moment,
+    parse_zone,
+)
+from edgetrain.inputs.tables.marks import MarkRule, find_readings
+from edgetrain.inputs.tables.table import Table, index_words, or_decimal_mark
+from edgetrain.inputs.tables.totals import WORDS as TOTALS
+from edgetrain.inputs.tables.words import hash_words
+
+#: In place of a category's position.
+UNKNOWN, GAP = -1, -2
+#: What a note says about times, by the zone of their column.
+ZONE_NOTES: Final = {
+    None: "are taken as they are written, because the task has no zone",
+    LOCAL: "are taken as they are written, because those of the training data had no zone",
+}
+UNKNOWN_CATEGORIES: Final = "that the task does not know count as none of its own"
+
+
+class _CellInvalid(Exception):
+    """A cell does not fit its column. The argument is the end of the message."""
+
+
+def for_gaps() -> str:
+    """Return the remedy for a text that may stand for a gap, for the end of a message."""
+    return f", or {option('missing')} with this text if it stands for a gap"
+
+
+def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes_flags: bool) -> Numbers:
+    """Return a column's numbers, each by its own cell and the `rule`. If it `takes_flags`, yes and no are 1 and 0.
+
+    Raises:
+        DataFileInvalid: a cell has two readings, or none; then the message ends with the `remedy`.
+    """
+    column, codes_of_gaps = table.columns[place], gap_numbers(table.missing)
+    if (column.dtype.kind == "f" or rule.has_points) and (quick := plain_numbers(column, table.missing)) is not None:
+        return quick
+
+    def read(cell: Cell) -> float:
+        value = rule.read(cell)
+        if value is None:
+            if _is_empty(cell, table):
+                return math.nan
+            if takes_flags and (flag := EVERY.get(plain(read_cell_text(cell)))) is not None:
+                return float(flag)
+            mark = {None: "", ".": " with a decimal point", ",": " with a decimal comma"}[rule.given]
+            raise _CellInvalid(f": expected a number{mark}{remedy}")
+        if math.isnan(value):
+            smaller, larger = find_readings(cell)
+            raise _CellInvalid(
+                f", which may be {smaller:.10g} or {larger:.10g}: expected '{smaller:.4f}' or '{larger:.10g}'{or_decimal_mark()}"
+            )
+        return math.nan if value in codes_of_gaps else value
+
+    cells, codes = distinct(column)
+    values = _read_each(table, place, cells, codes, read)
+    _note_other_marks(table, place, rule, cells, codes, values)
+    if takes_flags:
+        are_letters = np.array([cell in ("F", "f") for cell in map(read_cell_text, cells)], np.bool_)
+        table.note(f"F in {table.describe_column(place)} is read as false, which is 0", are_letters[codes])
+    return Numbers(values[codes], np.isnan(values)[codes])
+
+
+def read_categories(table: Table, place: int, values: Sequence[str], *, alone: bool) -> tuple[Array, Array]:
+    """Return the position of each cell among the `values`, which is negative if it has none, and which cells are gaps.
+
+    Unless cells are read `alone`, the others may show that `F` or `1` is not an answer.
+
+    Raises:
+        DataFileInvalid: a cell is a number that several of the values are.
+    """
+    by_text, by_number = {plain(value): at for at, value in enumerate(values)}, dict[str, list[int]]()
+    for at, value in enumerate(values):
+        for number in find_readings(value)[:1]:
+            by_number.setdefault(read_cell_text(number), []).append(at)
+    (cells, codes), codes_of_gaps = distinct(table.columns[place]), gap_numbers(table.missing)
+    answers = place_answers(values) if alone else _answers_together(table, place, values)
+    are_numbers = sum(map(len, by_number.values())) == len(values)
+
+    def read(cell: Cell) -> float:
+        text, numbers = read_cell_text(cell), find_readings(cell)
+        if not text or text.lower() in table.missing or (numbers and numbers[0] in codes_of_gaps):
+            return GAP
+        if (word := plain(text)) in by_text:
+            return by_text[word]
+        same = [at for number in numbers for at in by_number.get(read_cell_text(number), ())]
+        if len(same) > 1:
+            raise _CellInvalid(f": expected one of {listed([values[at] for at in same])}, spelled like this")
+        if same:
+            return same[0]
+        if is_gap(cell) or (are_numbers and word in NO_NUMBER):
+            return GAP
+        return answers.get(word, answers.get(read_cell_text(numbers[0]), UNKNOWN) if numbers else UNKNOWN)
+
+    places = _read_each(table, place, cells, codes, read).astype(np.int64)
+    names = listed([read_cell_text(cells[at]) for at in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])
+    table.note(
+        f"Categories of {table.describe_column(place)} {UNKNOWN_CATEGORIES} ({names})",
+        places[codes] == UNKNOWN,
+    )
+    return places[codes], places[codes] == GAP
+
+
+def read_words(table: Table, place: int, buckets: int) -> tuple[Array, Array]:
+    """Return the hashed words of each cell as a row of length 1, or of zeros if it has none, and which cells are gaps."""
+    x, gaps = np.zeros((len(table), buckets), np.float32), np.zeros(len(table), np.bool_)
+    for row, cell in enumerate(table.columns[place].tolist()):
+        gaps[row] = _is_empty(cell, table)
+        if not gaps[row] and (found := hash_words(cell, buckets)):
+            x[row, [*found]] = 1 / math.sqrt(len(found))
+    return x, gaps
+
+
+def _answers_together(table: Table, place: int, values: Sequence[str]) -> dict[str, int]:
+    """Do the same as `place_answers` for the spellings that a whole column has."""
+    if not answers_among(values):
+        return {}
+    texts, codes = index_words(table, place)
+    same = same_answers(values, [texts[code] for code in np.unique(codes[~table.numbers(place).gaps])])
+    return {plain(text): at for text, at in same.items()}
+
+
+@dataclass(frozen=True)
+class DateRule:
+    """What is known about a column of dates (`edgetrain.tables.Date`).
+
+    If it `needs_day`, a time alone is refused. Unless cells are read `alone`, the column's other dates may show the order.
+    """
+
+    day_first: bool | None = None
+    zone: str | None = None
+    needs_day: bool = False
+    alone: bool = False
+
+
+def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.float64]:
+    """Return a column's dates as the seconds since the year 2000, and NaN for gaps.
+
+    Raises:
+        DataFileInvalid: a cell is something else, or has two readings.
+    """
+    (cells, codes), zone = distinct(table.columns[place]), parse_zone(rule.zone)
+    order = rule.day_first if table.day_first is None else table.day_first
+    if order is None and not rule.alone and (shown := day_orders(cells).keys() - {None}):
+        order = True in shown
+    # An import takes dots for the day first, so a prediction does not take them for the opposite without the user's word.
+    doubts_dots = rule.alone and table.day_first is None and order is False
+    unconverted, counted = set[Cell](), set[Cell]()
+
+    def read(cell: Cell) -> float:
+        if _is_empty(cell, table):
+            return math.nan
+        if (moment := parse_milliseconds(cell)) is not None:
+            counted.add(cell)
+            return count_seconds(moment, zone)
+        moment = _read_moment(cell, order, doubts_dots=doubts_dots)
+        if rule.needs_day and has_only_time(cell):
+            raise _CellInvalid(": expected a date with this time, such as 2024-12-31 14:30")
+        if zone is None and moment.tzinfo is not None:
+            if rule.alone and rule.zone == LOCAL and moment.utcoffset():
+                raise _CellInvalid(
+                    ", and the times of the training data had no zone: expected what their clocks would show, without a zone"
+                )
+            unconverted.add(cell)
+        return count_seconds(moment, zone)
+
+    seconds = _read_each(table, place, cells, codes, read)
+    for remark, noted in (
+        (f"Times of {table.describe_column(place)} with a zone {ZONE_NOTES.get(rule.zone)}", unconverted),
+        (f"Numbers in {table.describe_column(place)} are read as milliseconds since 1970 in UTC", counted),
+    ):
+        if noted:
+            table.note(remark, np.array([cell in noted for cell in cells])[codes])
+    return np.asarray(seconds[codes])
+
+
+def _read_moment(cell: Cell, order: bool | None, *, doubts_dots: bool) -> datetime:
+    """Return a cell's moment with the day first or not. Without an `order`, the cell itself has to show it."""
+    text = read_cell_text(cell)
+    unordered = UNORDERED.match(text)
+    if unordered and (order is None or (doubts_dots and unordered[2] == ".")):
+        first, second = int(unordered[1]), int(unordered[3])
+        is_open = first != second and max(first, second) <= MONTHS and (unordered[2] != "." or doubts_dots)
+        one, other = (parse_moment(text, day_first=day_first) for day_first in (True, False))
+        if is_open and one and other:
+            raise _CellInvalid(
+                f", which may begin with the day or the month: expected {one.date()} or {other.date()}"
+                + or_option("date_order", "day-first", "month-first")
+            )
+        moment = one or other
+    else:
+        moment = parse_moment(cell, day_first=bool(order))
+    if moment is None:
+        wanted = " such as 2024-12-31 14:30" if order is None else f", {'day' if order else 'month'} first"
+        remedy = or_option("date_order", "day-first", "month-first") if unordered and order is not None else ""
+        raise _CellInvalid(f": expected a date{wanted}{remedy}{for_gaps()}")
+    return moment
+
+
+def _is_empty(cell: Cell, table: Table) -> bool:
+    """Return whether a cell is a gap in a column of numbers or dates."""
+    if is_gap(cell, table.missing) or read_cell_text(cell).lower() in NO_NUMBER:
+        return True
+    return bool(table.missing) and any(number in gap_numbers(table.missing) for number in find_readings(cell)[:1])
+
+
+def _read_each(
+    table: Table, place: int, cells: Sequence[Cell], codes: Array, read: Callable[[Cell], float]
+) -> npt.NDArray[np.float64]:
+    """Read each of a column's different cells, and name the first row of one that is refused."""
+    values = np.empty(len(cells))
+    for at, cell in enumerate(cells):
+        try:
+            values[at] = read(cell)
+        except _CellInvalid as error:
+            ending = ": remove this row if it is a total" if TOTALS.fullmatch(read_cell_text(cell)) else error
+            raise DataFileInvalid(f"{table.cell(int((codes == at).argmax()), place)}{ending}") from None
+    return values
+
+
+def _note_other_marks(
+    table: Table, place: int, rule: MarkRule, cells: Sequence[Cell], codes: Array, values: Array
+) -> None:
+    """Add a note if cells with two readings were read with another decimal mark than further cells of the column have."""
+    for mark in proofs(cells) if rule.given is None else ():
+        proven = replace(rule, given=mark)
+        differs = np.array(
+            [
+                isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip()) is not None and proven.read(cell) != value
+                for cell, value in zip(cells, values.tolist(), strict=True)
+            ]
+        ) & ~np.isnan(values)
+        if differs.any():
+            at = int(differs.argmax())
+            table.note(
+                f"{read_cell_text(cells[at])!r} in {table.describe_column(place)} is read as {values[at]:.10g}, although other rows have "
+                f"the decimal mark {mark!r}",
+                differs[codes],
+            )

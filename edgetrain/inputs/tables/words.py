@@ -1,0 +1,58 @@
+"""Split free text into tokens, and hash them (ADR 78). Published models and web/src/tables/words.ts rely on every detail."""
+
+import math
+import re
+import unicodedata
+import zlib
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Final
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.numbers import Cell
+from edgetrain.inputs.tables.cells import read_cell_text
+
+#: Thai, Lao, Myanmar, Khmer, Japanese, Chinese and Korean, in which spaces do not separate words from each other or from particles.
+UNSPACED: Final = re.compile(
+    r"[\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3000-\u9fff\uac00-\ud7af\uf900-\ufaff\U00020000-\U0003ffff]"
+)
+#: Variation selectors, halves of broken emoji, and the dot that a Turkish capital I leaves in lower case.
+DROPPED: Final = re.compile(r"[\ufe00-\ufe0f\ud800-\udfff]|(?<=i)\u0307")
+NUMBER: Final = re.compile(r"[-+]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]+)?")
+#: A token, in the letters of `_classify`.
+TOKEN: Final = re.compile(r"w[wm]*|um*|s")
+#: The characters of a word's beginning, which its inflected forms share.
+STEM: Final = 4
+
+
+def hash_words(cell: Cell, buckets: int) -> set[int]:
+    """Return the buckets of a cell's tokens. A number has one spelling, because workbooks, JSON and pandas keep only its value."""
+    text = read_cell_text(cell)
+    if NUMBER.fullmatch(text) and math.isfinite(number := float(text)):
+        text = read_cell_text(number + 0.0)
+    return {zlib.crc32(token.encode()) % buckets for token in split_words(text)}
+
+
+def split_words(text: str) -> Iterator[str]:
+    """Yield each word and its stem, each symbol, and in scripts without spaces each letter and each pair of letters."""
+    # Only upper() and lower() are the same in JavaScript.
+    text = DROPPED.sub("", plain(text).upper().lower()).replace("\u03c2", "\u03c3").replace("\u2019", "'")
+    text, last_begin, last_end = unicodedata.normalize("NFC", text), 0, -1
+    for match in TOKEN.finditer("".join(map(_classify, text))):
+        begin, end = match.span()
+        yield text[begin:end]
+        if match[0].startswith("u"):
+            if last_end == begin:
+                yield text[last_begin:end]
+            last_begin, last_end = begin, end
+        elif end - begin >= STEM:
+            yield text[begin : begin + STEM] + "-"
+
+
+@lru_cache(maxsize=2**14)
+def _classify(character: str) -> str:
+    """Return `w` for part of a word, `u` for an unspaced letter, `m` for a mark, a space, or `s`, also for emoji newer than Python."""
+    group = unicodedata.category(character)[0]
+    if group in "LN":
+        return "u" if UNSPACED.match(character) else "w"
+    return "m" if group == "M" else " " if character == " " else "s"

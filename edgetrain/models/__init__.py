@@ -1,0 +1,1 @@
+"""Train, run and evaluate a built model, without TensorFlow."""

@@ -1,0 +1,79 @@
+"""Score a constant box as a detector's baseline. It needs no image, and scores well on photographs with one large object."""
+
+from itertools import combinations, product
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.scoring import average_precision
+from edgetrain.models.detection.suppression import overlaps
+
+Objects = npt.NDArray[np.float32]
+#: The most steps along a side of the grid of candidates for the constant box.
+FINEST_GRID: Final = 10
+#: The overlap from which a box hits an object, as for AP50.
+HIT: Final = 0.5
+
+
+def constant_metrics(objects: Objects, labels: tuple[str, ...]) -> dict[str, float]:
+    """Return the AP50 of a constant box on images with these objects [images, most, 6], as a metric."""
+    return {CONSTANT_AP50: average_precision(constant_boxes(objects), objects, labels)["ap50"]}
+
+
+def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
+    """Return, for each image, the median box of each class.
+
+    The median is that of the other half of the images, so that no image gets a box that was made from its own objects.
+    """
+    of_others = (_medians(objects[1::2]), _medians(objects[::2]))
+    return [of_others[image % 2] for image in range(len(objects))]
+
+
+def grid_boxes(most: int) -> npt.NDArray[np.float64]:
+    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many, or else only the whole image."""
+    steps = max((n for n in range(1, FINEST_GRID + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
+    sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
+    return np.array([(left, top, right, bottom) for (left, right), (top, bottom) in product(sides, sides)])
+
+
+def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -> npt.NDArray[np.int64]:
+    """Return [classes, 1 + boxes]: the objects of each class, and the images in which each of the `boxes` hits one of them.
+
+    The counts of several sets of images can be added, and contain no coordinates.
+    """
+    counts = np.zeros((classes, 1 + len(boxes)), np.int64)
+    for rows in objects:
+        real = rows[(rows[:, 0] >= 0) & (rows[:, 5] == 0)]
+        hits = overlaps(real[:, 1:5].astype(np.float64), boxes) >= HIT
+        for label in np.unique(real[:, 0]):
+            own = hits[real[:, 0] == label]
+            counts[int(label)] += np.append(len(own), own.any(0))
+    return counts
+
+
+def best_constant(counts: npt.NDArray[np.int64], images: int) -> float:
+    """Return the AP50 of each class's best box, from `count_hits`. All its scores are equal, so that is its precision times its recall."""
+    present = counts[counts[:, 0] > 0]
+    hits = present[:, 1:].max(1)
+    return float(np.mean(hits / images * (hits / present[:, 0]))) if len(present) else 0.0
+
+
+def worse_than_constant(metrics: dict[str, float]) -> str | None:
+    """Return a sentence if these metrics are those of a detector that does not beat a constant box, otherwise None."""
+    if not {CONSTANT_AP50, "ap50"} <= metrics.keys() or metrics["ap50"] > metrics[CONSTANT_AP50]:
+        return None
+    return (
+        f"ap50 is {metrics['ap50']:.4f}, and a constant box in every image has {metrics[CONSTANT_AP50]:.4f}: the model has not "
+        "learned to find the objects, and needs more training or more images"
+    )
+
+
+def _medians(objects: Objects) -> tuple[Detection, ...]:
+    rows = objects[(objects[..., 0] >= 0) & (objects[..., 5] == 0)]
+    return tuple(
+        Detection(int(label), 1.0, *np.median(rows[rows[:, 0] == label, 1:5], axis=0).tolist())
+        for label in np.unique(rows[:, 0])
+    )

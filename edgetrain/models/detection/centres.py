@@ -1,0 +1,96 @@
+"""Detectors that find objects by their centres: the format of their examples, and the decoding of their output.
+
+For each cell of its map, such a network returns a logit for each class, and a box: the distance of the object's centre from the cell's,
+down and to the right, in cells, and the logarithm of its height and width in units of OBJECT_SIZE. This is the output of an SSD with one
+anchor per cell (`edgetrain.models.detection.boxes`), so code that reads an SSD can read it. A cell is a centre if no neighbour has a higher
+logit; this replaces the suppression of overlapping boxes (Zhou et al., "Objects as Points", 2019, section 4). A detector that averages
+boxes needs the neighbours' logits, so it keeps all cells.
+"""
+
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import DetectorInput, DetectorSpec, SsdAnchors, SsdDecoder, TaskSpec
+
+#: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the image, 1 for a crowd.
+OBJECT_NUMBERS: Final = 6
+#: Numbers per box in a network's output, after the classes' logits.
+BOX_NUMBERS: Final = 4
+#: The extent, as a fraction of the image, that a network encodes as 0.
+OBJECT_SIZE: Final = 0.25
+#: The logit assigned to a cell that is not a centre.
+NO_CENTRE: Final = -30.0
+#: The score threshold of a detector for which none was chosen on validation images.
+MIN_SCORE: Final = 0.3
+#: Of two boxes that overlap by more than this, the weaker is dropped. Cells beside a peak have inexact boxes of the same object.
+SUPPRESSION_IOU_OF_PEAKS, SUPPRESSION_IOU_OF_CELLS = 0.5, 0.4
+#: Boxes that overlap a detection by more than this are averaged, if the task asks for that.
+AVERAGE_IOU: Final = 0.6
+#: The losses of such networks. Each has a module in `edgetrain.tasks.compiler.lowering`.
+LOSSES: Final = ("centres", "regions", "soft_regions")
+BOXES: Final = "boxes"
+LOGITS: Final = "logits"
+
+
+def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Return `objects` with zeros after the class of each row that is no object.
+
+    A program computes with these rows, too, and a box outside the image would make its loss NaN.
+    """
+    cleared = objects.copy()
+    cleared[objects[..., 0] < 0, 1:] = 0
+    return cleared
+
+
+def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> DetectorSpec:
+    """Return the `detector.json` of a task whose network has a map of `cells` x `cells` cells."""
+    height, width, _ = spec.x.shape
+    return DetectorSpec(
+        task=spec.task,
+        title=spec.title,
+        labels=spec.labels,
+        # The network itself scales the pixels to the range that it needs.
+        input=DetectorInput(height=height, width=width, scale=1.0, offset=0.0),
+        decoder=SsdDecoder(
+            boxes=BOXES,
+            logits=LOGITS,
+            background=False,
+            centre_scale=OBJECT_SIZE * cells,
+            size_scale=1.0,
+            anchors=SsdAnchors(
+                strides=(height // cells,),
+                min_scale=OBJECT_SIZE,
+                max_scale=OBJECT_SIZE,
+                aspect_ratios=(1.0,),
+                interpolated_aspect_ratio=0.0,
+            ),
+        ),
+        min_score=min_score,
+        iou=SUPPRESSION_IOU_OF_CELLS if spec.averages_boxes else SUPPRESSION_IOU_OF_PEAKS,
+        max_detections=100,
+        average_iou=AVERAGE_IOU if spec.averages_boxes else None,
+        most_instances=spec.most_instances,
+    )
+
+
+def read_answer(answer: npt.NDArray[np.float32], *, only_peaks: bool = True) -> dict[str, npt.NDArray[Any]]:
+    """Convert one image's output [height, width, classes + 4] into that of a frozen detector.
+
+    The result has `boxes` [cells, 4] and `logits` [cells, classes]. With `only_peaks`, a cell that is no centre gets `NO_CENTRE`.
+    """
+    logits, boxes = answer[..., :-BOX_NUMBERS], answer[..., -BOX_NUMBERS:]
+    height, width, classes = logits.shape
+    if only_peaks:
+        padded = np.pad(logits, ((1, 1), (1, 1), (0, 0)), constant_values=-np.inf)
+        highest = np.max([padded[i : i + height, j : j + width] for i in range(3) for j in range(3)], axis=0)
+        logits = np.where(logits >= highest, logits, np.float32(NO_CENTRE))
+    return {BOXES: boxes.reshape(-1, BOX_NUMBERS), LOGITS: logits.reshape(-1, classes)}
+
+
+def with_mirrored(objects: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
+    """Return the objects [images, most, 6], followed by those of the same images flipped horizontally."""
+    mirrored = objects.copy()
+    mirrored[..., [1, 3]] = 1 - objects[..., [3, 1]]
+    return np.concatenate([objects, mirrored])

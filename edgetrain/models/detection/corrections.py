@@ -1,0 +1,61 @@
+"""Check boxes drawn by people or devices before they are used for training."""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from edgetrain import limits
+from edgetrain.common.text.values import whole_of
+from edgetrain.contracts import ObjectRow
+from edgetrain.errors import ObjectsInvalid
+
+ROW: Final = "[class, xmin, ymin, xmax, ymax]"
+#: How much of an invalid value an error message shows.
+SHOWN_CHARACTERS: Final = 60
+
+
+def checked_objects(objects: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
+    """Return rows `[class, xmin, ymin, xmax, ymax]` from parsed JSON; no rows mean that the image has no objects.
+
+    A class is an index into `labels`, which some programs write as 0.0; coordinates are fractions of the upright image's width and
+    height.
+
+    Raises:
+        ObjectsInvalid: the message names the first invalid row, counted from 1, and `code` gives the kind of error.
+    """
+    if not isinstance(objects, list):
+        raise ObjectsInvalid(f"objects is not a list: expected rows {ROW}, or [] for nothing", code="objects_invalid")
+    if len(objects) > limits.FEEDBACK_OBJECTS:
+        raise ObjectsInvalid(
+            f"there are {len(objects)} objects: expected at most {limits.FEEDBACK_OBJECTS}", code="objects_invalid"
+        )
+    return tuple(_checked(row, f"object {number}", labels) for number, row in enumerate(objects, 1))
+
+
+def _checked(row: Any, what: str, labels: Sequence[str]) -> ObjectRow:
+    if not isinstance(row, list) or len(row) != 5 or not all(map(_is_number, row)):
+        raise ObjectsInvalid(f"{what} is {_shown(row)}: expected {ROW}, five numbers", code="objects_invalid")
+    class_number, *box = row
+    kind = whole_of(class_number)
+    if kind is None or not 0 <= kind < len(labels):
+        raise ObjectsInvalid(
+            f"{what} has the class {_shown(class_number)}: expected a whole number from 0 to {len(labels) - 1}",
+            code="class_invalid",
+        )
+    if not all(0 <= edge <= 1 for edge in box):
+        raise ObjectsInvalid(
+            f"{what} is outside the image: expected fractions of its width and height, from 0 to 1",
+            code="box_invalid",
+        )
+    xmin, ymin, xmax, ymax = map(float, box)
+    if xmin >= xmax or ymin >= ymax:
+        raise ObjectsInvalid(f"{what} has no area: expected xmin < xmax and ymin < ymax", code="box_invalid")
+    return kind, xmin, ymin, xmax, ymax
+
+
+def _is_number(value: Any) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+def _shown(value: Any) -> str:
+    text = ascii(value)
+    return text if len(text) <= SHOWN_CHARACTERS else text[:SHOWN_CHARACTERS] + "..."

@@ -1,0 +1,77 @@
+"""Detections in an image."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import DetectorSpec
+from edgetrain.errors import ModelDiverged
+from edgetrain.models.detection.boxes import best_classes, compute_scores, decode_boxes
+from edgetrain.models.detection.suppression import MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, average_boxes, suppress
+
+#: Digits after the decimal point: a ten thousandth of a pixel in the largest image, and free of differences between CPUs.
+DIGITS = 6
+
+
+@dataclass(frozen=True)
+class Detection:
+    """One object: index into the detector's labels, score, and box as fractions (0..1) of the upright image's width and height."""
+
+    label: int
+    score: float
+    xmin: float
+    ymin: float
+    xmax: float
+    ymax: float
+
+    def row(self) -> list[int | float]:
+        """Return the API's format: [class, score, xmin, ymin, xmax, ymax], rounded to six digits after the decimal point."""
+        values = (self.score, self.xmin, self.ymin, self.xmax, self.ymax)
+        return [self.label, *(round(value, DIGITS) for value in values)]
+
+
+def detections_of(
+    outputs: Mapping[str, npt.NDArray[Any]],
+    anchors: npt.NDArray[np.float64],
+    spec: DetectorSpec,
+    *,
+    min_score: float | None = None,
+    max_detections: int | None = None,
+) -> tuple[Detection, ...]:
+    """Convert the model's raw outputs, by name and without their batch dimension, into detections, best first.
+
+    Each anchor contributes its most likely class if that scores at least `min_score`. Boxes outside the image are dropped. `min_score`
+    and `max_detections` default to the spec's values.
+
+    Raises:
+        ModelDiverged: an output is not a finite number.
+    """
+    encodings, logits = outputs[spec.decoder.boxes], outputs[spec.decoder.logits]
+    if not (np.isfinite(encodings).all() and np.isfinite(logits).all()):
+        raise ModelDiverged(f"the detector of task {spec.task!r} returned numbers that are not finite")
+    labels, scores = best_classes(logits, background=spec.decoder.background)
+    threshold = spec.min_score if min_score is None else min_score
+    if spec.average_iou is None:
+        used = np.flatnonzero(scores >= threshold)
+    else:
+        used = np.flatnonzero(scores >= min(threshold, MIN_AVERAGED_SCORE))
+        used = used[np.argsort(-scores[used], kind="stable")[:MAX_AVERAGED_CELLS]]
+    boxes, scores, labels = decode_boxes(encodings[used], anchors[used], spec.decoder), scores[used], labels[used]
+    enough = np.flatnonzero((scores >= threshold) & (boxes[:, 2:] > boxes[:, :2]).all(axis=1))
+    best = suppress(
+        boxes[enough],
+        scores[enough],
+        labels[enough],
+        iou=spec.iou,
+        across_classes=spec.across_classes,
+        limit=spec.max_detections if max_detections is None else max_detections,
+    )
+    kept = enough[best]
+    found = boxes[kept]
+    if spec.average_iou is not None:
+        votes = compute_scores(logits[used]).T[labels[kept] + int(spec.decoder.background)]
+        found = average_boxes(found, boxes, votes, spec.average_iou)
+    return tuple(Detection(int(labels[i]), float(scores[i]), *box) for i, box in zip(kept, found.tolist(), strict=True))

@@ -1,0 +1,97 @@
+"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes, and the images with most errors."""
+
+from collections.abc import Mapping, Sequence
+from itertools import compress
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.client_results import average_by_client, rank_clients
+from edgetrain.common.jackknife import compute_client_interval
+from edgetrain.contracts.assessment import ClientResults
+from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.scoring import average_precision, errors_by_image
+from edgetrain.models.detection.thresholds import ScoreCounts, counts_by_class
+
+Detected = Sequence[Sequence[Detection]]
+Objects = npt.NDArray[np.float32]
+#: Images in a report.
+SHOWN: Final = 12
+#: How often at most the AP50 is computed again for its interval.
+MAX_GROUPS: Final = 10
+
+
+def findings_of(
+    counts: Mapping[int, ScoreCounts], labels: Sequence[str], min_score: float, *, images: int, ap50: float
+) -> Findings:
+    """Return the results at a threshold, from the detections of each class by their scores: exact ones, or a tally's histograms."""
+    classes = {}
+    for label, own in sorted(counts.items()):
+        right, wrong = (round(float(kind[own.scores >= min_score].sum())) for kind in (own.right, own.wrong))
+        if own.objects or wrong:  # clients report their tallies, so the counts may contradict one another
+            classes[labels[label]] = BoxCounts(objects=own.objects, right=min(right, own.objects), wrong=wrong)
+    totals = {name: sum(getattr(own, name) for own in classes.values()) for name in BoxCounts.model_fields}
+    return Findings(**totals, pictures=images, ap50=ap50, classes=classes)
+
+
+def findings_in(
+    detected: Detected,
+    objects: Objects,
+    labels: Sequence[str],
+    min_score: float,
+    clients: Sequence[int] = (),
+    owners: Sequence[str] = (),
+) -> Findings:
+    """Return the results in images with these objects [images, most, 6]. `detected` also has detections below the threshold.
+
+    `clients` has the client of each image, if whole clients are tested. `owners` has its name, for the results by client.
+    """
+
+    def score(rows: Array) -> float:
+        return average_precision([*compress(detected, rows)], objects[rows], labels)["ap50"]
+
+    ap50, count = average_precision(detected, objects, labels)["ap50"], len({*clients})
+    found = findings_of(counts_by_class(detected, objects, labels), labels, min_score, images=len(objects), ap50=ap50)
+    interval = compute_client_interval(score, np.array(clients), 1.0, MAX_GROUPS) if count > 1 else None
+    by_client = _rank_by_f1(detected, objects, labels, min_score, owners) if owners else None
+    return found.model_copy(update={"clients": count or None, "interval": interval, "by_client": by_client})
+
+
+def _rank_by_f1(
+    detected: Detected, objects: Objects, labels: Sequence[str], min_score: float, owners: Sequence[str]
+) -> ClientResults | None:
+    """Rank the clients that have objects or boxes by their F1 score at the threshold. Crowds count as neither found nor missed."""
+    drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
+    missed, wrong = errors_by_image(drawn, objects, labels).T
+    right = ((objects[..., 0] >= 0) & (objects[..., -1] == 0)).sum(1) - missed
+    return rank_clients("f1_score", average_by_client(owners, 2 * right, 2 * right + missed + wrong))
+
+
+def worst_images(
+    detected: Detected, objects: Objects, labels: Sequence[str], min_score: float
+) -> tuple[SeenPicture, ...]:
+    """Return the images with most missed objects and wrong boxes, the worst first."""
+    drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
+    errors = errors_by_image(drawn, objects, labels)
+    return tuple(
+        SeenPicture(
+            row=row,
+            truths=tuple(
+                (label, 1.0, *box) for label, *box, _ in np.round(objects[row].astype(float), 4).tolist() if label >= 0
+            ),
+            found=tuple(tuple(detection.row()) for detection in drawn[row]),
+            missed=int(errors[row, 0]),
+            wrong=int(errors[row, 1]),
+        )
+        for row in np.argsort(-errors.sum(1), kind="stable")[:SHOWN].tolist()
+    )
+
+
+def spread_rows(count: int, most: int = limits.MEASURED_TRAINING_IMAGES) -> npt.NDArray[np.int64]:
+    """Return at most `most` of the numbers below `count`, evenly spread."""
+    taken = min(count, most)
+    return np.arange(taken) * count // max(1, taken)

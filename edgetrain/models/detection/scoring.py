@@ -1,0 +1,136 @@
+"""Score detections by COCO's average precision, computed by its own tool.
+
+T.-Y. Lin et al.: "Microsoft COCO: Common Objects in Context" (ECCV 2014). Detections in a crowd do not count.
+"""
+
+import contextlib
+import io
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.models.detection.detections import Detection
+
+#: The tool expects pixels: every image is treated as a square of this size.
+SIDE: Final = 1000.0
+
+
+@dataclass(frozen=True)
+class Matches:
+    """The detections of a class with their `scores`, and the number of its `objects`.
+
+    `right` and `wrong` are [overlaps, detections], for the overlaps from 0.5 to 0.95. A detection in a crowd is neither.
+    """
+
+    scores: npt.NDArray[np.float64]
+    right: npt.NDArray[np.bool_]
+    wrong: npt.NDArray[np.bool_]
+    objects: int
+
+
+def matches_of(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> dict[int, Matches]:
+    """Match detections with objects. The result has each class that was detected or has objects, by its number."""
+    cases = defaultdict[int, list[Any]](list)
+    for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
+        cases[int(case["category_id"])].append(case)
+    matches = {}
+    for label, own in cases.items():
+        scores, matched, ignored, crowds = (
+            np.concatenate([case[name] for case in own], axis=-1)
+            for name in ("dtScores", "dtMatches", "dtIgnore", "gtIgnore")
+        )
+        counted = ignored == 0
+        matches[label] = Matches(scores, counted & (matched > 0), counted & (matched == 0), int((crowds == 0).sum()))
+    return matches
+
+
+def errors_by_image(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> npt.NDArray[np.int64]:
+    """Return [images, 2]: the missed objects and the wrong detections in each image, at an overlap of one half."""
+    errors = np.zeros((len(objects), 2), np.int64)
+    for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
+        missed = (case["gtMatches"][0] == 0) & (case["gtIgnore"] == 0)
+        wrong = (case["dtMatches"][0] == 0) & (case["dtIgnore"][0] == 0)
+        errors[case["image_id"]] += missed.sum(), wrong.sum()
+    return errors
+
+
+def average_precision(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> dict[str, float]:
+    """Return `ap50` (an overlap of one half suffices) and `ap` (mean over overlaps from 0.5 to 0.95), averaged over the occurring classes.
+
+    `objects` is [images, most, 6] (`edgetrain.models.detection.centres`). If there are no objects at all, both are 0.
+    """
+    by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
+    present = by_class[:, :, (by_class > -1).all(axis=(0, 1))]
+    if not present.size:
+        return {"ap50": 0.0, "ap": 0.0}
+    return {"ap50": float(present[0].mean()), "ap": float(present.mean())}
+
+
+def precision_by_class(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> dict[str, float]:
+    """Return `ap50` of each class that occurs, by its label."""
+    by_class = _evaluated(detected, objects, labels).eval["precision"][0, :, :, 0, -1]
+    return {
+        label: float(precisions.mean())
+        for label, precisions in zip(labels, by_class.T, strict=True)
+        if (precisions > -1).all()
+    }
+
+
+def _evaluated(detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]) -> Any:
+    from pycocotools.coco import COCO
+    from pycocotools.cocoeval import COCOeval
+
+    truths = [
+        _annotation(image, int(label), box) | {"iscrowd": int(crowd), "id": 1 + image * objects.shape[1] + row}
+        for image, rows in enumerate(objects)
+        for row, (label, *box, crowd) in enumerate(rows.tolist())
+        if label >= 0
+    ]
+    results = [
+        _annotation(image, detection.label, (detection.xmin, detection.ymin, detection.xmax, detection.ymax))
+        | {"score": detection.score}
+        for image, detections in enumerate(detected)
+        for detection in detections
+    ]
+    with contextlib.redirect_stdout(io.StringIO()):  # the tool prints its timing
+        truth, predictions = COCO(), COCO()
+        images = [{"id": image} for image in range(len(objects))]
+        classes = [{"id": number, "name": label} for number, label in enumerate(labels)]
+        truth.dataset = {"images": images, "annotations": truths, "categories": classes}
+        predictions.dataset = {
+            "images": images,
+            "annotations": [result | {"id": 1 + i, "iscrowd": 0} for i, result in enumerate(results)],
+            "categories": classes,
+        }
+        truth.createIndex()
+        predictions.createIndex()
+        evaluation = COCOeval(truth, predictions, "bbox")
+        # Evaluate only one of the tool's areas and numbers of detections: the others would take three quarters of the time.
+        evaluation.params.areaRng, evaluation.params.areaRngLbl = evaluation.params.areaRng[:1], ["all"]
+        evaluation.params.maxDets = evaluation.params.maxDets[-1:]
+        evaluation.evaluate()
+        evaluation.accumulate()
+    return evaluation
+
+
+def _annotation(image: int, label: int, box: Sequence[float]) -> dict[str, Any]:
+    xmin, ymin, xmax, ymax = (SIDE * edge for edge in box)
+    width, height = xmax - xmin, ymax - ymin
+    return {
+        "image_id": image,
+        "category_id": label,
+        "bbox": [xmin, ymin, width, height],
+        "area": width * height,
+    }

@@ -1,0 +1,75 @@
+"""Of boxes that cover the same object, keep the most likely one (non-maximum suppression), and refine it by the others."""
+
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float64
+
+#: Boxes that are compared with all others at once: many NumPy calls for one box each take longer.
+BLOCK: Final = 64
+#: Boxes with a lower score are part of no average. It is fixed, so that a box does not depend on a request's threshold.
+MIN_AVERAGED_SCORE: Final = 0.01
+#: A detector that averages boxes looks only at this many cells, the best ones. A weak one has thousands above that score.
+MAX_AVERAGED_CELLS: Final = 1_500
+
+
+def overlaps(some: Float64, boxes: Float64) -> Float64:
+    """Return the intersection over union [m, n] of `some` [m, 4] with `boxes` [n, 4] (xmin, ymin, xmax, ymax); 0 if both are empty."""
+    width, height = (
+        np.minimum(some[:, None, at + 2], boxes[:, at + 2]) - np.maximum(some[:, None, at], boxes[:, at])
+        for at in (0, 1)
+    )
+    shared = np.maximum(width, 0.0) * np.maximum(height, 0.0)
+    union = _area(some)[:, None] + _area(boxes) - shared
+    shares: Float64 = np.divide(shared, union, out=np.zeros_like(shared), where=union > 0)
+    return shares
+
+
+def suppress(
+    boxes: Float64,
+    scores: Float64,
+    labels: npt.NDArray[Any],
+    *,
+    iou: float,
+    across_classes: bool,
+    limit: int,
+) -> list[int]:
+    """Return the indices of the boxes to keep, at most `limit`, best score first; of equal scores the earlier first.
+
+    A box is dropped if it overlaps a kept one of the same label, or (`across_classes`) of any label, by more than `iou`.
+    """
+    waiting = np.argsort(-scores, kind="stable")
+    kept: list[int] = []
+    while waiting.size and len(kept) < limit:
+        block = waiting[:BLOCK]
+        covers = overlaps(boxes[block], boxes[waiting]) > iou
+        if not across_classes:
+            covers &= labels[block, None] == labels[waiting]
+        gone = np.zeros(len(waiting), bool)
+        for place, best in enumerate(block.tolist()):
+            if not gone[place]:
+                kept.append(best)
+                gone |= covers[place]
+        waiting = waiting[BLOCK:][~gone[BLOCK:]]
+    return kept[:limit]
+
+
+def average_boxes(kept: Float64, boxes: Float64, scores: Float64, iou: float) -> Float64:
+    """Return, for each of `kept` [m, 4], the average of those `boxes` [n, 4] that overlap it by more than `iou`; itself if none does.
+
+    `scores` [m, n] are those of the boxes for each kept one's class. A box weighs the square of its score times its overlap. This is a
+    form of box voting (Gidaris and Komodakis, "Object Detection via a Multi-Region and Semantic Segmentation-Aware CNN Model", 2015).
+    """
+    shared = overlaps(kept, boxes)
+    weights = np.where((shared > iou) & (scores >= MIN_AVERAGED_SCORE), shared * scores, 0.0) ** 2
+    totals = weights.sum(axis=1, keepdims=True)
+    averages: Float64 = np.divide(weights @ boxes, totals, out=kept.copy(), where=totals > 0).clip(0.0, 1.0)
+    return averages
+
+
+def _area(boxes: Float64) -> Float64:
+    sides = np.maximum(boxes[:, 2:] - boxes[:, :2], 0.0)
+    areas: Float64 = sides[:, 0] * sides[:, 1]
+    return areas

@@ -1,0 +1,98 @@
+"""Choose a detector's score threshold, and the scores around it that are doubtful, from its detections on validation images."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float64
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.scoring import matches_of
+
+#: Score thresholds that a detector may get.
+THRESHOLDS: Final = tuple(hundredths / 100 for hundredths in range(5, 91))
+#: F1 scores that differ by more than this never count as equal.
+NEARLY: Final = 0.05
+#: Doubtful detections for each validation image. So at most this share of these images is doubtful.
+DOUBTS: Final = 0.25
+#: Doubtful scores differ from the threshold by at most this fraction of it.
+WIDEST: Final = 0.5
+#: Digits of a doubt score after the decimal point.
+DIGITS: Final = 4
+
+
+class Thresholds(NamedTuple):
+    """Detections are reported from `min_score` on. Those below `doubt_score` are doubtful, and so are those as far below `min_score`."""
+
+    min_score: float
+    doubt_score: float
+
+
+@dataclass(frozen=True)
+class ScoreCounts:
+    """How many detections with each of the `scores` were `right` and `wrong`, in some `images` with some `objects`.
+
+    A detection is right if it overlaps an object of its class by one half.
+    """
+
+    scores: Float64
+    right: Float64
+    wrong: Float64
+    objects: int
+    images: int
+
+
+def counts_by_class(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> dict[int, ScoreCounts]:
+    """Count the detections in images with these objects [images, most, 6], for each class that was detected or has objects."""
+    return {
+        label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
+        for label, case in matches_of(detected, objects, labels).items()
+    }
+
+
+def counts_of(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> ScoreCounts:
+    """Count the detections of all classes together."""
+    cases = counts_by_class(detected, objects, labels).values()
+    scores, right, wrong = np.hstack([np.zeros((3, 0)), *([case.scores, case.right, case.wrong] for case in cases)])
+    return ScoreCounts(scores, right, wrong, sum(case.objects for case in cases), len(objects))
+
+
+def thresholds_of(counts: ScoreCounts) -> Thresholds | None:
+    """Return the score threshold and the doubt score; None if no detection is right."""
+    min_score = _best_threshold(counts)
+    return None if min_score is None else Thresholds(min_score, _doubt_score(counts, min_score))
+
+
+def lowest_doubtful(min_score: float, doubt_score: float) -> float:
+    """Return the lowest score of a doubtful detection."""
+    return min(min_score, max(2 * min_score - doubt_score, (1 - WIDEST) * min_score))
+
+
+def _best_threshold(counts: ScoreCounts) -> float | None:
+    """Return the one of THRESHOLDS with the highest F1 score over all objects.
+
+    Thresholds that differ by about one object count as equally good, and the middle one of them is chosen: on few images the very best
+    is often at one end, by chance.
+    """
+    right, wrong = (
+        np.array([kind[counts.scores >= least].sum() for least in THRESHOLDS]) for kind in (counts.right, counts.wrong)
+    )
+    f1 = 2 * right / np.maximum(1, right + wrong + counts.objects)
+    best = np.flatnonzero(f1 >= f1.max() - min(NEARLY, 1 / max(1, counts.objects)))
+    return THRESHOLDS[best[len(best) // 2]] if f1.max() > 0 else None
+
+
+def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
+    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections for each image."""
+    distances = np.abs(counts.scores - min_score)
+    order = np.argsort(distances)
+    beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.images]
+    margin = min([WIDEST * min_score, 1 - min_score, *beyond[:1]])
+    return round(min_score + float(math.floor(margin * 10**DIGITS) / 10**DIGITS), DIGITS)

@@ -1,0 +1,124 @@
+"""Say in words how good a model is that answers with classes, labels or numbers."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.common.text.figures import counted, format_metric, name_metric
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import SHORT_METRICS, metric_of
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
+from edgetrain.contracts.quality import Verdict
+from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
+
+#: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
+STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
+#: A class is rare with fewer than this share of the commonest class's examples.
+RARE: Final = 0.25
+#: Differences below this are rounding.
+ROUNDING: Final = 1e-9
+PRIVATE: Final = (
+    "A private run publishes nothing else about its test examples, so the constant answer's score is unknown."
+)
+
+
+def judge_metrics(metrics: Mapping[str, float], deviation: float | None, *, is_private: bool) -> Verdict:
+    """Return the verdict on a model of which nothing but its metrics is known."""
+    metric = main_metric(metrics)
+    result = f"Its {name_metric(metric)} is {format_metric(metric, metrics[metric])}{noise_words(deviation)}."
+    unknown = PRIVATE if is_private else "It has no results by class; `edgetrain evaluate` measures them."
+    return Verdict(is_poor=False, summary=f"{result} {unknown}")
+
+
+def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: str, *, is_private: bool) -> Verdict:
+    """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
+    name = SHORT_METRICS.get(found.metric, found.metric)
+    name = "accuracy" if name in ACCURACIES else name
+    value = metrics.get(found.metric, found.scores.get(name))
+    examples = (
+        counted(found.examples, "test example") + TESTED_BY[found.tested_by] + describe_test_clients(found.clients)
+    )
+    result = f"It was measured on {examples}"
+    if value is not None:
+        result = (
+            f"Its {name_metric(name)} is {format_metric(name, value)} on {examples}{_describe_interval(found, name)}"
+        )
+    judged = next((one for one in (name, *STANDARD) if one in found.baseline), None)
+    if judged is None:
+        summary = f"{result}. {PRIVATE if is_private else _explain_missing_counts(found)}"
+        return Verdict(is_poor=False, summary=summary, assessment=found)
+    own, constant = (format_metric(judged, scores[judged]) for scores in (found.scores, found.baseline))
+    answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
+    if judged != name or value is None:
+        result += f", and its {name_metric(judged)} is {own}{_describe_interval(found, judged)}"
+    is_poor = metric_of(judged).worsening(found.scores[judged], found.baseline[judged]) > -ROUNDING
+    faults: list[str] = []
+    if is_poor:
+        faults.append(f"is no better than {answer} ({name_metric(judged)} {own} and {constant})")
+    if found.never_given:
+        faults.append(f"never answers {listed(found.never_given)}")
+    low, high = found.intervals.get(judged, (1, 0))
+    doubt = ""
+    if not is_poor and low <= found.baseline[judged] <= high:
+        doubt = f", which so few {'clients' if found.clients else 'examples'} cannot rule out"
+    return Verdict(
+        is_poor=is_poor,
+        summary=f"{result}; {answer} gives {constant}{doubt}.{_describe_weakest(found)}",
+        advice=_advise(found, judged, remedy) if faults else None,
+        warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
+        assessment=found,
+    )
+
+
+def _describe_interval(found: Assessment, metric: str) -> str:
+    interval = found.intervals.get(metric) or found.intervals.get(found.metric if not found.scores else "")
+    if interval is None:
+        return ""
+    low, high = (format_metric(metric, end) for end in interval)
+    confidence = "95 % confidence"
+    if found.clients:
+        confidence += ", over clients"
+    return f" ({low.removesuffix(' %')} to {high} with {confidence})"
+
+
+def _describe_weakest(found: Assessment) -> str:
+    """Return a sentence about the class with the lowest recall, or the number with the largest relative error, after a space."""
+    if len(found.numbers) > 1:
+        name, errors = next(iter(found.numbers.items()))
+        rmse, deviation = (format_metric("rmse", one) for one in (errors.rmse, errors.deviation))
+        return f" The weakest number is {name}: its RMSE is {rmse}, and that of its mean {deviation}."
+    name, counts = next(iter(found.classes.items()), ("", None))
+    if counts is None or counts.right == counts.examples:
+        return ""
+    return f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}.'
+
+
+def _explain_missing_counts(found: Assessment) -> str:
+    if found.tested_by in ("cloud", "files"):
+        return "The constant answer's score is unknown: it needs the answers of a trainer's `predict`."
+    return (
+        f"The constant answer's score is unknown, because {found.tested_by} share only what the task's `metrics` need: add "
+        "`balanced_accuracy` for classes, or `r2` for numbers."
+    )
+
+
+def _advise(found: Assessment, judged: str, remedy: str) -> str:
+    if found.untrained:
+        return f"Add training examples of {listed(found.untrained)}, or check the spelling: longer training cannot replace them."
+    if found.constant is not None and found.baseline.get("accuracy") == 1:
+        return (
+            "All test examples have the same class, so no model can beat the constant answer: choose another test set."
+        )
+    if found.numbers:
+        return f"Try {remedy}, and check that the inputs say something about the labels; a network needs them scaled."
+    scores, baseline = found.scores, found.baseline
+    if judged == "accuracy" and not found.never_given and scores.get(STANDARD[0], 0) > baseline.get(STANDARD[0], 1):
+        return (
+            f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. If the rare classes matter most, make "
+            "`balanced_accuracy` the first of the task's `metrics`."
+        )
+    missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
+    usual = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
+    if missed and max(missed) < RARE * usual:
+        return f"Give the rare classes more weight with the task's `class_weight`, or try {remedy}."
+    return f"Try {remedy}, and check that the labels are right, and that the inputs say something about them."

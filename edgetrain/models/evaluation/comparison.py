@@ -1,0 +1,187 @@
+"""Compare a version with the one that it would replace. Runs, trainings, promotions and roll-outs all decide by `is_worse`."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from edgetrain.common.text.figures import format_apart, format_decimal, name_metric
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import AT_SITES, Manifest, metric_of
+from edgetrain.contracts.metrics import BASELINES, TEST_PART, main_metric
+from edgetrain.contracts.quality import Comparison, InterfaceChange, Verdict
+from edgetrain.models.evaluation.onnx_checks import is_warning
+from edgetrain.models.evaluation.verdicts import append_caveats, is_private, read_quality_of, verdict_on
+
+Metrics = Mapping[str, float]
+#: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
+ROUNDING: Final = 1e-9
+REMEDY: Final = "; `edgetrain evaluate` with both versions uses the same ones"
+HAS_CAVEATS: Final = "Warning: its figures may not hold for new examples."
+
+
+def is_worse(metric: str, new: float, old: float, margin: float = 0) -> bool:
+    """Return whether `new` is worse than `old` by more than the margin, which for an error is a fraction of `old`."""
+    return metric_of(metric).worsening(new, old) > margin + ROUNDING
+
+
+class Decision(NamedTuple):
+    """Whether a model goes live by itself, and why. With `needs_person` it does not, although it was not found worse."""
+
+    is_good_enough: bool
+    why: str
+    needs_person: bool = False
+
+    def explain(self, task: str, version: int) -> str:
+        """Return the reason, with the command that promotes the version if a person has to decide."""
+        if not self.needs_person:
+            return self.why
+        return f"{self.why}. To promote it, run `edgetrain models promote {task} --version {version}`"
+
+
+def decide_promotion(
+    metric: str,
+    metrics: Metrics,
+    live: Manifest | None,
+    live_metrics: Metrics | str,
+    margin: float,
+    caveats: Sequence[str] = (),
+    *,
+    change: InterfaceChange | None = None,
+    is_accepted: bool | None = None,
+) -> Decision:
+    """Decide whether the model of a run or a training goes live, however that was started.
+
+    `live_metrics` is the reason if the live version could not be measured. `caveats` say why a comparison may be unfair.
+    `is_accepted` is the user's answer to a `change` of interface, if there is one.
+    """
+    from edgetrain.models.detection.baselines import worse_than_constant  # here, so that routes start without NumPy
+
+    if (worse := worse_than_constant(dict(metrics))) is not None:
+        return Decision(is_good_enough=False, why=worse)
+    score = f"{metric} is {format_decimal(metrics[metric])}"
+    if live is None:
+        return Decision(is_good_enough=True, why=f"{score}, and there was no live version")
+    named = "" if change is None else f". {change.summary.removesuffix('.')}"
+    if isinstance(live_metrics, str):
+        why = f"{score}; version {live.version} cannot be compared, because {live_metrics}{named}"
+        return Decision(is_good_enough=False, why=why, needs_person=True)
+    old = live_metrics[metric]
+    is_good_enough = not is_worse(metric, metrics[metric], old, margin)
+    result = "no worse" if is_good_enough else "worse"
+    if margin:
+        most = f"{100 * margin:g} %" if metric_of(metric).is_error else f"{margin:g}"
+        result = f"{'within' if is_good_enough else 'below'} the margin of {most}"
+    doubts = "".join(f". {caveat.removesuffix('.')}" for caveat in caveats)
+    why = f"{score}, compared with {format_decimal(old)} for version {live.version}: {result}{doubts}{named}"
+    if is_good_enough and not allows_change(change, is_accepted=is_accepted):
+        return Decision(
+            is_good_enough=False, why=f"its change of interface was not confirmed. Its {why}", needs_person=True
+        )
+    return Decision(is_good_enough, why)
+
+
+def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -> bool:
+    """Return whether a change of interface may go live by itself. Without an answer, it may if it refuses no input."""
+    return change is None or (not change.refuses_input if is_accepted is None else is_accepted)
+
+
+def find_test_data(manifest: Manifest) -> str | None:
+    """Return the id of the imported data set on whose test set a version's metrics were measured, without noise. Otherwise None."""
+    quality, dataset = read_quality_of(manifest), manifest.lineage.get("dataset_id")
+    if quality is None:
+        is_in_cloud = not manifest.has_trainer and not is_private(manifest) and "sites" not in manifest.lineage
+    else:
+        is_in_cloud = quality.tested_by == "cloud"
+    if not is_in_cloud or not manifest.metrics or dataset in (None, AT_SITES):
+        return None
+    return str(dataset)
+
+
+def compare_versions(new: Manifest, old: Manifest, change: InterfaceChange | None = None) -> Comparison:
+    """Compare two versions by the metrics with which they were published, unless the `change` shows that these are of other classes."""
+    if change is not None and (classes := [*change.added_classes, *change.removed_classes]):
+        return Comparison(
+            version=new.version,
+            other_version=old.version,
+            summary=f"The published figures of versions {new.version} and {old.version} cannot be compared, because only one of them "
+            f"has the {'classes' if classes[1:] else 'class'} {listed(classes)}; "
+            f"`edgetrain evaluate` with both versions measures them on the same examples.",
+            interface_change=change,
+        )
+    is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
+    is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
+    caveats = list_unshared_caveats(verdict_on(new), verdict_on(old))
+    return compare_metrics(
+        new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data, caveats=caveats
+    ).model_copy(update={"interface_change": change})
+
+
+def list_unshared_caveats(first: Verdict | None, second: Verdict | None) -> list[str]:
+    """Return the caveats that only one of two verdicts has, and that make their comparison unfair."""
+    one, other = (set(verdict.caveats if verdict else ()) for verdict in (first, second))
+    return sorted(one ^ other)
+
+
+def compare_metrics(
+    version: int,
+    metrics: Metrics,
+    other: int,
+    other_metrics: Metrics,
+    *,
+    is_same_data: bool,
+    remedy: str = REMEDY,
+    caveats: Sequence[str] = (),
+) -> Comparison:
+    """Compare a version with another one by the first of its metrics that both have; by the loss if they share no other."""
+    shared = [name for name in metrics if name in other_metrics and name not in BASELINES]
+    if not shared:
+        why = "they have no metric in common"
+        if not (metrics and other_metrics):
+            why = f"version {other if metrics else version} was never measured"
+        return Comparison(
+            version=version,
+            other_version=other,
+            summary=f"Version {version} cannot be compared with version {other}: {why}.",
+        )
+    metric = main_metric(shared)
+    value, other_value = metrics[metric], other_metrics[metric]
+    worse, (shown, other_shown) = is_worse(metric, value, other_value), format_apart(metric, value, other_value)
+    relation = "worse than" if worse else "better than" if is_worse(metric, other_value, value) else "as good as"
+    scores = f"{relation} version {other}: its {name_metric(metric)} is {shown}, compared with {other_shown}"
+    summary = f"Version {version} is {scores} on the same test examples."
+    if not is_same_data:
+        summary = f"Version {version} seems {scores}. They may have been measured on different examples{remedy}."
+    return Comparison(
+        version=version,
+        other_version=other,
+        metric=metric,
+        value=value,
+        other_value=other_value,
+        is_same_data=is_same_data,
+        is_worse=worse,
+        summary=" ".join([summary, *dict.fromkeys(caveats)]),
+    )
+
+
+def warn_beside_verdict(manifest: Manifest) -> str | None:
+    """Return the warning with which a run promotes its version. It leaves out the caveats, which the run's verdict has."""
+    verdict = verdict_on(manifest)
+    return None if verdict is None else verdict.warning or (HAS_CAVEATS if verdict.caveats else None)
+
+
+def warn_about(
+    manifest: Manifest, comparison: Comparison | None = None, onnx_caveats: Sequence[str] = ()
+) -> str | None:
+    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats, and its change of interface."""
+    verdict = append_caveats(verdict_on(manifest), onnx_caveats)
+    warnings = [] if verdict is None or verdict.warning is None else [verdict.warning]
+    if comparison is not None and comparison.is_worse:
+        warnings.append(comparison.summary if warnings else f"Warning: v{comparison.summary.removeprefix('V')}")
+    if verdict is not None and verdict.caveats:
+        is_announced = warnings or is_warning(verdict.caveats[0])
+        warnings += [
+            *([] if is_announced else [HAS_CAVEATS]),
+            *(caveat for caveat in verdict.caveats if caveat not in " ".join(warnings)),
+        ]
+    if comparison is not None and comparison.interface_change is not None:
+        warnings.append(comparison.interface_change.summary)
+    return " ".join(warnings) or None

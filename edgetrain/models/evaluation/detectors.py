@@ -1,0 +1,129 @@
+"""Say in words how good a detector is, for `edgetrain.models.evaluation.verdicts`. This module does not import NumPy."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.common.text.figures import counted
+from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured, Verdict
+
+#: A detector is poor if its AP50 on the test images, or its F1 score at its threshold, is below this.
+POOR: Final = 0.5
+#: It fails on its training images if its AP50 on them is below this.
+FITTED: Final = 0.75
+#: The built-in task, its larger model, and those that are smaller than that.
+TASK, LARGER, SMALLER = "detection", "mobilenet-large", ("centrenet", "mobilenet")
+TESTED_BY: Final = {"files": "", "cloud": "", "devices": " of devices", "sites": " of sites"}
+CHOSEN_ON: Final = {
+    "validation": "the threshold was chosen on other images",
+    "test": "the threshold was chosen on the same images, so this is a little optimistic",
+    "base": "the threshold is that of the base version",
+    "nothing": "the threshold is the default",
+    "version": "the threshold is the version's own",
+}
+UNMEASURED: Final[Mapping[Unmeasured, str]] = {
+    "remote": "they stay on devices or at sites",
+    "private": "a private run publishes nothing about them",
+    "earlier": "it comes from an earlier release",
+}
+
+
+def judge_detector(
+    metrics: Mapping[str, float], quality: Quality | None, *, is_federated: bool, is_private: bool = False
+) -> Verdict:
+    """Return the verdict on a detector; without `quality`, as far as the AP50 among its metrics shows it."""
+    if quality is not None and not quality.test.objects:
+        summary = "The test images have no objects, so they do not show how good the detector is."
+        training = _on_training(quality.training, quality.unmeasured, is_poor=False)
+        return Verdict(is_poor=False, summary=summary, training=training, advice=None, warning=None, quality=quality)
+    if quality is None:
+        is_poor, result = metrics["ap50"] < POOR, f"its AP50 is {metrics['ap50']:.3f}"
+        summary = f"{_capital(result)}; it has no counts of what its threshold gives."
+        training = _on_training(None, "private" if is_private else "earlier", is_poor=is_poor)
+    else:
+        test = quality.test
+        is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
+        images = (
+            counted(test.pictures, "test image") + TESTED_BY[quality.tested_by] + describe_test_clients(test.clients)
+        )
+        summary = (
+            f"At the threshold {quality.min_score:g} {result}. That is on {images}; {CHOSEN_ON[quality.chosen_on]}."
+        )
+        training = _on_training(quality.training, quality.unmeasured, is_poor=is_poor)
+    return Verdict(
+        is_poor=is_poor,
+        summary=f"This is a poor detector. {summary}" if is_poor else summary,
+        training=training,
+        advice=_advice(quality, "rounds" if is_federated else "epochs") if is_poor else None,
+        warning=f"Warning: this version is a poor detector: {result}." if is_poor else None,
+        quality=quality,
+    )
+
+
+def describe_test_clients(clients: int | None) -> str:
+    """Return the words after a number of test examples, if these are whole clients."""
+    if clients == 1:
+        return " of one client, which cannot show how much clients differ"
+    return f" of {clients:,} clients" if clients else ""
+
+
+def percent(share: float) -> str:
+    """Return a share in whole per cent. Only none is 0 %, and only all is 100 %."""
+    return f"{round(100 * share if share in (0, 1) else min(max(100 * share, 1), 99))} %"
+
+
+def counts_in_words(counts: BoxCounts) -> str:
+    """Return what a detector does with some objects: `finds 36 % of the objects; 65 % of its boxes are wrong`."""
+    found, wrong = counts.found_share, counts.wrong_share
+    boxes = "it draws no boxes" if wrong is None else f"{percent(wrong)} of its boxes are wrong"
+    return f"has no objects to find; {boxes}" if found is None else f"finds {percent(found)} of the objects; {boxes}"
+
+
+def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:
+    """Return the classes with their counts, by their F1 scores."""
+    return sorted(findings.classes.items(), key=lambda item: (item[1].f1, item[0]))
+
+
+def _result(findings: Findings) -> str:
+    ends = findings.interval
+    interval = "" if ends is None else f", {ends[0]:.3f} to {ends[1]:.3f} with 95 % confidence, over clients"
+    return f"{counts_in_words(findings)} (AP50 {findings.ap50:.3f}{interval})"
+
+
+def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:
+    if training is None or not training.objects:
+        why = UNMEASURED[unmeasured or "earlier"] if training is None else "those of the sample have no objects"
+        return f"It was not measured on its training images, because {why}."
+    result = f"{training.pictures:,} of them it {_result(training)}."
+    if not is_poor:
+        return f"On {training.pictures:,} of its training images it {_result(training)}."
+    if training.ap50 < FITTED:
+        return f"It fails on its training images, too: on {result}"
+    return f"It does well on its training images: on {result}"
+
+
+def _advice(quality: Quality | None, passes: str) -> str:
+    if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
+        return (
+            "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you detect). A training or "
+            "a run without privacy chooses it on validation images."
+        )
+    stronger = f"more {passes} (`--{passes}`)"
+    if quality is None or quality.task != TASK:
+        stronger = f"a larger model and {stronger}"
+    elif quality.model in SMALLER:
+        stronger = f"the larger model (import or build with `--model {LARGER}`) and {stronger}"
+    labels = "check that every object has a label, with the right class and a tight box"
+    images = "more and more varied images, like those on which it fails"
+    training = None if quality is None else quality.training
+    if training is None or not training.objects:
+        return f"Try {stronger} first, and {labels}. If that does not help, add {images}."
+    if training.ap50 < FITTED:
+        return f"More images will not help yet. Try {stronger}, and {labels}."
+    return (
+        f"More {passes} will not help. Add {images}, and check that the test images are labelled in the same way as the training "
+        "images."
+    )
+
+
+def _capital(text: str) -> str:
+    return text[0].upper() + text[1:]

@@ -1,0 +1,125 @@
+"""Describe the results of a version that was measured without training."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.common.client_results import rank_evaluations
+from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
+from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
+from edgetrain.contracts.evaluations import OWN_TEST_SET, Evaluation, EvaluationDocument
+from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
+from edgetrain.contracts.quality import Findings, Quality, RunQuality, Verdict, add_caveats, add_client_results
+from edgetrain.models.evaluation.comparison import compare_metrics
+from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.models.evaluation.verdicts import add_history, append_caveats, is_clearly_better, verdict_of
+
+CHANGED: Final = (
+    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them with "
+    "`--base-version`."
+)
+
+
+def describe_evaluation(
+    spec: TaskSpec,
+    version: int | None,
+    published: PublishedResult | None,
+    metrics: Mapping[str, float],
+    quality: Quality | Assessment | None,
+    *,
+    examples: int,
+    tested_by: TestedBy,
+    deviation: float | None = None,
+    notes: Sequence[str] = (),
+) -> Evaluation:
+    """Return the results of a version with their verdict, which recalls the metrics with which it was `published`."""
+    quality = None if quality is None else name_lacking_classes(quality, spec.labels)
+    learner = None if spec.learner is None else spec.learner.name
+    verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner)
+    verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
+    metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
+    if published is not None and metric in published.metrics and metric in metrics:
+        before = published.metrics[metric]
+        remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}.")
+        low, high = published.intervals.get(metric, (before, before))
+        if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
+            remarks, advice = [*remarks, CHANGED], None
+    if CHANGED not in remarks:
+        remarks += verdict.remarks
+    baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
+    return Evaluation(
+        task=spec.task,
+        version=version,
+        tested_by=tested_by,
+        examples=examples,
+        metrics=dict(metrics),
+        metrics_deviation=deviation,
+        baseline=quality.baseline if isinstance(quality, Assessment) else baseline,
+        classes={} if quality is None else {**(quality.test if isinstance(quality, Quality) else quality).classes},
+        verdict=verdict.model_copy(update={"training": None, "advice": advice, "remarks": tuple(remarks)}),
+        notes=tuple(notes),
+    )
+
+
+def describe_findings(spec: TaskSpec, findings: Findings, min_score: float, tested_by: TestedBy) -> Quality:
+    """Return the results of a detector at its own threshold."""
+    return Quality(
+        task=spec.task, model=spec.model, min_score=min_score, chosen_on="version", test=findings, tested_by=tested_by
+    )
+
+
+def find_quality(spec: TaskSpec, reported: ReportedRound, tested_by: TestedBy) -> Quality | Assessment | None:
+    """Return the counts in the record of a run without rounds, if it has any."""
+    if reported.findings is not None and reported.min_score is not None:
+        return describe_findings(spec, reported.findings, reported.min_score, tested_by)
+    return reported.assessment
+
+
+def describe_run_evaluation(
+    run: RunRecord, spec: TaskSpec, reported: ReportedRound, whole: RunQuality | None = None
+) -> Evaluation:
+    """Return the results of a run without rounds. `whole` also has single examples of the imported test set."""
+    tested_by: TestedBy = "sites" if run.input.sites else "devices" if run.input.devices else "cloud"
+    quality = find_quality(spec, reported, tested_by) if whole is None else whole.quality
+    if quality is not None and reported.deviation is None:
+        quality = add_client_results(quality, rank_evaluations(reported.clients))
+    found = describe_evaluation(
+        spec,
+        run.input.base_version,
+        run.base_result,
+        reported.metrics,
+        None if quality is None else add_caveats(quality, reported.caveats),
+        examples=reported.examples,
+        tested_by=tested_by,
+        deviation=reported.deviation,
+        notes=reported.remarks(),
+    )
+    verdict = append_caveats(found.verdict, () if run.measured_as is None else run.measured_as.caveats)
+    return found.model_copy(
+        update={
+            "run_id": run.run_id,
+            "measured_by": (*reported.sites, *reported.devices),
+            "clients": reported.clients,
+            "verdict": add_history(verdict, [reported.metrics], reported.spread, may_keep_best=False),
+        }
+    )
+
+
+def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> EvaluationDocument:
+    """Return the results of one version, or of two with their comparison."""
+    if second is None:
+        return EvaluationDocument(**vars(first))
+    is_counted_alike = (
+        first.examples == second.examples or first.metrics_deviation is not None
+    )  # noise changes the count
+    caveats = (*first.verdict.caveats, *second.verdict.caveats)
+    comparison = compare_metrics(
+        first.version or 0,
+        first.metrics,
+        second.version or 0,
+        second.metrics,
+        is_same_data=is_counted_alike and first.measured_by == second.measured_by and OWN_TEST_SET not in caveats,
+        remedy="",
+        caveats=caveats,
+    )
+    return EvaluationDocument(**vars(first), other=second, comparison=comparison)

@@ -1,0 +1,102 @@
+"""Describe how the interface of a version differs from that of the one in use. This module does not import NumPy."""
+
+from collections.abc import Sequence
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.contracts.predictions import InputColumn, ModelInterface
+from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.inputs.arrays.spec import ARRAYS
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+    find_served_settings,
+)
+from edgetrain.inputs.images.spec import IMAGES
+
+
+def describe_change(new: ModelInterface, old: ModelInterface, old_version: int) -> InterfaceChange | None:
+    """Return what callers of the old version would notice, or None. Columns are found by name, so their order does not matter."""
+    now, before = ({plain(column.name): column for column in one.columns} for one in (new, old))
+    added = tuple(column.name for name, column in now.items() if name not in before)
+    removed = tuple(column.name for name, column in before.items() if name not in now)
+    kept = [(column, before[name]) for name, column in now.items() if name in before]
+    changed = {column.name: how for column, earlier in kept if (how := _describe_column(column, earlier))}
+    refusals = [
+        *_list_phrase("needs the new", ("column", "columns"), added),
+        *changed.values(),
+        *_describe_input(new, old),
+    ]
+    others = _list_phrase("no longer reads the", ("column", "columns"), removed)
+    for column, earlier in kept:
+        known = {*map(plain, column.values or ())}
+        if known and (lost := [value for value in earlier.values or () if plain(value) not in known]):
+            others.append(f"no longer knows {listed(lost)} in {column.name}")
+    if new.takes == old.takes == IMAGES.takes and new.shape != old.shape:
+        others.append(f"scales images to {_format_shape(new)} instead of {_format_shape(old)}")
+    taken, taken_before = (find_served_settings(one).describe() for one in (new, old))
+    if new.takes == old.takes and taken != taken_before:
+        others.append(f"takes {taken} instead of {taken_before}")
+    if (new.kind, new.steps) != (old.kind, old.steps):
+        others.append(f"answers in another form ({new.kind})")
+    # Callers compare an answer's name exactly, so another spelling is another class.
+    gained, dropped = _list_others(new.labels, old.labels), _list_others(old.labels, new.labels)
+    nouns = ("number", "numbers") if new.kind == "regression" else ("class", "classes")
+    others += [*_list_phrase("answers the new", nouns, gained), *_list_phrase("no longer answers the", nouns, dropped)]
+    if any(name != other and name not in dropped for name, other in zip(old.labels, new.labels, strict=False)):
+        others.append(f"has its {nouns[1]} at other positions")
+    if not (refusals or others):
+        return None
+    effect = ""
+    if refusals:
+        effect = f" It refuses input that version {old_version} answers, so update its callers first."
+    return InterfaceChange(
+        other_version=old_version,
+        added_columns=added,
+        removed_columns=removed,
+        changed_columns=tuple(changed),
+        added_classes=gained,
+        removed_classes=dropped,
+        refuses_input=bool(refusals),
+        summary=f"The interface differs from version {old_version}: it {'; it '.join([*refusals, *others])}.{effect}",
+    )
+
+
+def _describe_column(new: InputColumn, old: InputColumn) -> str | None:
+    """Return why a column no longer takes all its earlier values, or None."""
+    if new.kind != old.kind:
+        return f"needs a {new.kind} in {new.name} instead of a {old.kind}"
+    if old.unit and new.unit != old.unit:
+        return f"no longer takes the unit {old.unit} in {new.name}"
+    if old.takes_gaps and not new.takes_gaps:
+        return f"no longer takes gaps in {new.name}"
+    if old.day_first not in (None, new.day_first) or (new.zone == "local" and old.zone not in (None, "local")):
+        return f"needs another notation of the dates in {new.name}"
+    return None
+
+
+def _describe_input(new: ModelInterface, old: ModelInterface) -> list[str]:
+    """Return why whole instances of the old version would be refused."""
+    if old.takes == ARRAYS.takes:  # every model but a detector takes them
+        if new.shape != old.shape:
+            return [f"takes arrays of {_format_shape(new)} numbers instead of {_format_shape(old)}"]
+        now, before = new.x_range, old.x_range
+        if now is not None and (before is None or now[0] > before[0] or now[1] < before[1]):
+            return [f"takes only numbers from {now[0]:g} to {now[1]:g}"]
+    elif new.takes != old.takes:
+        return [f"takes {find_served_kind(new).short_noun} instead of {find_served_kind(old).short_noun}"]
+    elif refusals := find_served_settings(new).list_refusals(find_served_settings(old)):
+        return refusals
+    texts = _list_others(old.missing, new.missing)
+    return [f"no longer reads {listed(texts)} as a gap"] if texts else []
+
+
+def _list_others(names: Sequence[str], known: Sequence[str]) -> tuple[str, ...]:
+    excluded = {*known}
+    return tuple(name for name in names if name not in excluded)
+
+
+def _list_phrase(verb: str, nouns: tuple[str, str], names: Sequence[str]) -> list[str]:
+    return [f"{verb} {nouns[len(names) > 1]} {listed(names)}"] if names else []
+
+
+def _format_shape(interface: ModelInterface) -> str:
+    return " x ".join(map(str, interface.shape))

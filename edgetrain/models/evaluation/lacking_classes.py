@@ -1,0 +1,41 @@
+"""Name the classes that a model's training or test examples lack."""
+
+from collections.abc import Collection, Sequence
+from typing import cast
+
+from edgetrain.common.text.names import listed
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import Quality, Results, add_caveats
+
+
+def name_lacking_classes(results: Results, labels: Sequence[str], untrained: Collection[str] = ()) -> Results:
+    """Return results with a caveat about the `labels` without test examples, and one about those that are `untrained`."""
+    if " " in labels:  # an alphabet, of which no text has every character
+        return results
+    tested = _list_tested(results)
+    if not tested or not tested <= {*labels}:  # no counts are known, or a trainer has other classes
+        return results
+    caveats = []
+    if untested := [name for name in labels if name not in tested]:
+        caveats.append(
+            f"The test set lacks {len(untested):,} of the {len(labels):,} classes ({listed(untested)}), so the figures say nothing "
+            "about these: test on examples or clients that have them."
+        )
+    if untrained:
+        caveats.append(f"No training example has {listed([*untrained])}, so the model could not learn that: add some.")
+    if isinstance(results, Assessment):
+        missed = tuple(name for name in untrained if name in tested)
+        results = cast("Results", results.model_copy(update={"untrained": missed}))
+    return add_caveats(results, caveats)
+
+
+def _list_tested(results: Quality | Assessment) -> set[str]:
+    if isinstance(results, Quality):
+        return {name for name, counts in results.test.classes.items() if counts.objects}
+    return {name for name, counts in results.classes.items() if counts.examples}
+
+
+def describe_unanswered(version: int | None, classes: Sequence[str]) -> tuple[str, ...]:
+    """Return the caveat about `classes` on which a version was measured although it lacks them."""
+    who = "The model" if version is None else f"Version {version}"
+    return (f"{who} cannot answer {listed(classes)}, so such examples count as wrong for it.",) if classes else ()

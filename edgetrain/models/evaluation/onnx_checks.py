@@ -1,0 +1,66 @@
+"""Say in words whether the `model.onnx` of a trainer's version has the trainer's results."""
+
+from collections.abc import Callable
+from typing import Final
+
+from pydantic import ValidationError
+
+from edgetrain import keys
+from edgetrain.common.text.figures import counted, format_apart, name_metric
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.onnx_checks import OnnxCheck
+from edgetrain.errors import DataInvalid, ObjectNotFound
+
+UNMEASURED: Final = (
+    f"The served {keys.ONNX_FILE} has not been measured on labelled examples, so it may differ from the trainer: try "
+    "`edgetrain evaluate FILE.py --data DIR`."
+)
+DIFFERS: Final = f"Warning: the served {keys.ONNX_FILE} differs from the trainer"
+
+
+def is_warning(caveat: str) -> bool:
+    """Return whether a caveat is that of `describe_difference`, which needs no introduction."""
+    return caveat.startswith(DIFFERS)
+
+
+def describe_difference(check: OnnxCheck | None) -> tuple[str, ...]:
+    """Return the caveat about an export that differs from its trainer; none if it agrees, or was not measured."""
+    if check is None or not check.differs:
+        return ()
+    figures = ""
+    if (scores := check.scores) is not None:
+        served, own = format_apart(scores.metric, scores.served, scores.trainer)
+        metric = name_metric(scores.metric)
+        if scores.metric == "ap50":
+            metric += " above the threshold"
+        figures = (
+            f": on the same {counted(scores.examples, 'example')}, its {metric} is {served}, and the trainer's {own}"
+        )
+    remedy = "the exported graph prepares its input as the trainer does"
+    if check.has_image_input:
+        remedy = (
+            "`image_input` prepares an image as the trainer does, and that `labels` are in the order of its classes"
+        )
+    return (f"{DIFFERS}{figures}. Check that {remedy}.",)
+
+
+def read_onnx_caveats(manifest: Manifest, get: Callable[[str], bytes]) -> tuple[str, ...]:
+    """Return the caveat about a version's attached `model.onnx`, if it needs one. `get` returns the bytes stored at a key.
+
+    `manifest` has to come from `add_attached_onnx`.
+    """
+    if not any(entry.name == keys.ONNX_SPEC_FILE for entry in manifest.files):
+        return ()
+    check = read_onnx_check(manifest, get)
+    return (UNMEASURED,) if check is None or check.differs is None else describe_difference(check)
+
+
+def read_onnx_check(manifest: Manifest, get: Callable[[str], bytes]) -> OnnxCheck | None:
+    """Return the finding about a version's latest export, or None. Raises `DataInvalid` if it is damaged."""
+    key = keys.onnx_check(manifest.task, manifest.version)
+    try:
+        return OnnxCheck.model_validate_json(get(key))
+    except ObjectNotFound:
+        return None
+    except ValidationError as error:
+        raise DataInvalid(f"{key} is damaged, or of a later release: {error.errors()[0]['msg']}") from error

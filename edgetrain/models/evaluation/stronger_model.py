@@ -1,0 +1,41 @@
+"""The remark that names a stronger model, with its price, for a weak detector or classifier of images."""
+
+from typing import Final
+
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import Quality
+from edgetrain.models.evaluation.detectors import TASK
+
+STRONGER: Final = "dinov2"
+Prices = dict[str, tuple[float, float]]
+#: A model -> the megabytes of its file, and its milliseconds for an image on one core. A test compares them with docs/central.md.
+DETECTORS: Final[Prices] = {"mobilenet": (4.6, 18), "mobilenet-large": (3.8, 42), STRONGER: (26, 1000)}
+CLASSIFIERS: Final[Prices] = {
+    "small": (0.7, 0.4),
+    "mobilenet": (4.6, 13),
+    "efficientnet": (8.3, 22),
+    STRONGER: (23, 116),
+}
+#: From these scores on, a model does not count as weak.
+GOOD_AP50: Final = 0.7
+GOOD_ACCURACY: Final = 0.85
+
+
+def suggest_stronger_model(results: Quality | Assessment | None) -> tuple[str, ...]:
+    """Return a remark if these are weak results of a small model that `--model` has chosen; otherwise nothing."""
+    if isinstance(results, Quality) and results.task == TASK and results.test.objects and results.test.ap50 < GOOD_AP50:
+        return _compare_prices(DETECTORS, results.model, "import or build")
+    if isinstance(results, Assessment) and results.scores.get("accuracy", 1) < GOOD_ACCURACY:
+        return _compare_prices(CLASSIFIERS, results.image_model, "generate a new task")
+    return ()
+
+
+def _compare_prices(prices: Prices, model: str | None, action: str) -> tuple[str, ...]:
+    if model is None or model == STRONGER or model not in prices:
+        return ()
+    (size, time), (own_size, own_time) = prices[STRONGER], prices[model]
+    remark = (
+        f"For a model that is often more accurate, {action} with `--model {STRONGER}`. It takes about {time:,} ms for an image on "
+        f"one core instead of {own_time}, and has {size:g} MB instead of {own_size:g} (docs/central.md#which-model)."
+    )
+    return (remark,)

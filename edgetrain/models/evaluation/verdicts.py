@@ -1,0 +1,142 @@
+"""The verdict on a model of any kind. Commands, reports and the API all use `verdict_of`."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.contracts import Manifest, MetricSpread, metric_of
+from edgetrain.contracts.assessment import Assessment, PublishedResult
+from edgetrain.contracts.learners import Trees
+from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
+from edgetrain.contracts.quality import ASSESSMENT, QUALITY, Quality, Verdict
+from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics
+from edgetrain.models.evaluation.detectors import judge_detector
+from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
+
+#: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
+CLEAR_DIFFERENCE: Final = 0.03
+
+
+def verdict_of(
+    metrics: Mapping[str, float],
+    quality: Quality | Assessment | None,
+    *,
+    is_federated: bool,
+    is_private: bool = False,
+    deviation: float | None = None,
+    learner: str | None = None,
+) -> Verdict | None:
+    """Return the verdict on a model; without `quality`, as far as its metrics show it. None: it was not measured.
+
+    `deviation` is that of the noise which sites have added to the metrics. `learner` is the name of the one that has trained it.
+    """
+    if isinstance(quality, Assessment):
+        verdict = judge_assessment(
+            metrics, quality, _name_remedy(learner, "rounds" if is_federated else "epochs"), is_private=is_private
+        )
+    elif quality is not None or "ap50" in metrics:
+        verdict = judge_detector(metrics, quality, is_federated=is_federated, is_private=is_private)
+    else:
+        return judge_metrics(metrics, deviation, is_private=is_private or deviation is not None) if metrics else None
+    if not is_private:  # otherwise noise is the likelier cause
+        verdict = verdict.model_copy(update={"remarks": suggest_stronger_model(quality)})
+    return append_caveats(verdict, () if quality is None else quality.caveats)
+
+
+def _name_remedy(learner: str | None, passes: str) -> str:
+    """Return the settings that may train a model better. A learner takes no `--learning-rate`."""
+    longer = f"more {passes} (`--{passes}`)"
+    if learner is None:
+        return f"{longer} or another `--learning-rate`"
+    return f"{longer} or other settings of `Trees` in the task's file" if learner == Trees.name else "more examples"
+
+
+def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict | None:
+    """Return a verdict whose summary ends with further caveats. A model without one gets a verdict that has only these."""
+    if not caveats:
+        return verdict
+    verdict = verdict or Verdict(is_poor=False, summary="It was published without metrics.")
+    return verdict.model_copy(
+        update={"summary": " ".join((verdict.summary, *caveats)), "caveats": (*verdict.caveats, *caveats)}
+    )
+
+
+def read_quality_of(manifest: Manifest) -> Quality | Assessment | None:
+    """Return the results that a version's lineage has."""
+    lineage = manifest.lineage
+    if ASSESSMENT in lineage:
+        return Assessment.model_validate(lineage[ASSESSMENT])
+    return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
+
+
+def read_published_result(manifest: Manifest) -> PublishedResult:
+    """Return what a later evaluation of a version is compared with."""
+    found = read_quality_of(manifest)
+    return PublishedResult(metrics=manifest.metrics, intervals=found.intervals if isinstance(found, Assessment) else {})
+
+
+def verdict_on(manifest: Manifest, quality: Quality | Assessment | None = None) -> Verdict | None:
+    """Return the verdict on a published version. `quality` has its run's whole results, of which the lineage has a part."""
+    lineage = manifest.lineage
+    return verdict_of(
+        manifest.metrics,
+        quality or read_quality_of(manifest),
+        is_federated=lineage.get("architecture") == "federated",
+        is_private=is_private(manifest),
+        deviation=lineage.get(METRICS_DEVIATION),
+        learner=lineage.get("learner"),
+    )
+
+
+def is_private(manifest: Manifest) -> bool:
+    """Return whether a version was trained with differential privacy, for clients or for examples."""
+    return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
+
+
+def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -> bool:
+    """Return whether another value of a metric is better than the judged model's `own` by more than chance explains."""
+    gain = metric_of(metric).worsening(own, other)
+    interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
+    return gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= other <= interval[1]
+
+
+def name_best_round(number: int, rounds: int) -> str:
+    """Return the remark on a run that has published its best round."""
+    return f"This is round {number} of {rounds}, the best on the validation examples."
+
+
+def add_history(
+    verdict: Verdict | None,
+    history: Sequence[Mapping[str, float]],
+    spread: Mapping[str, MetricSpread],
+    *,
+    may_keep_best: bool,
+    later_rounds: int | None = None,
+    has_learner: bool = False,
+) -> Verdict | None:
+    """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
+
+    `history` has the metrics of the rounds from the first to the published one, and `spread` that one's metrics over the clients.
+    `later_rounds` is set if validation examples have chosen the published round, and counts the rounds after it.
+    """
+    if verdict is None or not history or not history[-1]:
+        return verdict
+    metric, remarks = main_metric(history[-1]), [*verdict.remarks]
+    if (among := spread.get(metric)) is not None and among.clients > 1:
+        remarks.append(
+            f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
+        )
+    if later_rounds is not None:
+        chosen = name_best_round(len(history), len(history) + later_rounds)
+        return verdict.model_copy(update={"remarks": (*remarks, chosen)})
+    facts, last = metric_of(metric), history[-1][metric]
+    _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
+    best = history[number - 1][metric]
+    if is_clearly_better(verdict, metric, best, last):
+        remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"
+        rate = "`learning_rate` in the task's file" if has_learner else "`--learning-rate`"
+        remarks.append(
+            f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. {remedy} smaller "
+            f"{rate} may steady the run."
+        )
+    return verdict.model_copy(update={"remarks": tuple(remarks)})

@@ -1,0 +1,38 @@
+"""Judge whether an evaluation shows that a version has become worse (ADR 86)."""
+
+import math
+from typing import Final
+
+from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.contracts import metric_of
+from edgetrain.contracts.evaluations import Evaluation
+from edgetrain.models.evaluation.comparison import is_worse
+
+#: What a score may lose, and by what fraction an error may grow, on very many examples.
+SCORE_MARGIN: Final = 0.05
+ERROR_MARGIN: Final = 0.15
+PLACES: Final = {"sites": "at sites", "devices": "on devices"}
+
+
+def judge_worsening(
+    evaluation: Evaluation, metric: str, expected: float | None, expected_deviation: float = 0
+) -> tuple[bool, str]:
+    """Return whether a result is alarming, and a sentence about it. The margin allows for few examples, and for noise in both values."""
+    value, facts, constant = evaluation.metrics[metric], metric_of(metric), evaluation.baseline.get(metric)
+    margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
+    margin += 1 / math.sqrt(max(evaluation.examples, 1))
+    margin += 2 * math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
+    place = PLACES.get(evaluation.tested_by, "in the cloud")
+    said = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
+    if expected is not None and is_worse(metric, value, expected, margin):
+        return True, f"{said}, clearly worse than the expected {format_metric(metric, expected)}."
+    # If all examples have one label, the constant answer is perfect, and says nothing about the model.
+    perfect = 0 if facts.is_error else 1
+    if (
+        constant is not None
+        and constant != perfect
+        and evaluation.verdict.is_poor
+        and facts.is_reached(constant, value)
+    ):
+        return True, f"{said}, no better than a constant answer's {format_metric(metric, constant)}."
+    return False, f"{said}." if expected is None else f"{said}; {format_metric(metric, expected)} was expected."

@@ -1,0 +1,194 @@
+"""A model's answers, and their form in JSON."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from typing import Any, Final, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float64
+from edgetrain.contracts import Kind
+from edgetrain.contracts.drift import Counts
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.federated.fleet.histograms import add_counts
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+)
+from edgetrain.inputs.examples import Span
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
+
+#: The probability from which one of several labels counts as present.
+MULTILABEL_THRESHOLD: Final = 0.5
+#: Digits of a probability after the decimal point; float32 has no more.
+PROBABILITY_DECIMALS: Final = 7
+
+
+@dataclass(frozen=True)
+class Answers:
+    """The answers for some instances, in their order.
+
+    `values` are probabilities or predicted numbers, [instances, *steps, labels]. A detector has `detections` instead, and the best score
+    of each class as its `values`. `lines` are the rows' numbers in their file, if they came from one. Windows have
+    their `spans`, and of several recordings the position of their own in `instances`. The last `notes` describe the `outliers`. `counts`
+    are the histograms of the input and the answers, if they were asked for.
+    """
+
+    interface: ModelInterface
+    values: Float64
+    detections: tuple[tuple[Detection, ...], ...] | None = None
+    notes: tuple[str, ...] = ()
+    lines: tuple[int, ...] | None = None
+    spans: tuple[Span, ...] = ()
+    instances: tuple[int, ...] = ()
+    outliers: tuple[Outliers, ...] = ()
+    counts: Counts | None = None
+
+    @property
+    def reading_notes(self) -> tuple[str, ...]:
+        """Return the notes that are not about outliers."""
+        return self.notes[: len(self.notes) - len(describe_outliers(self.outliers))]
+
+    def note_outliers(self, outliers: tuple[Outliers, ...]) -> Self:
+        """Return the answers with these outliers and their notes."""
+        return replace(self, notes=(*self.reading_notes, *describe_outliers(outliers)), outliers=outliers)
+
+    @property
+    def labels(self) -> tuple[str, ...]:
+        """Return the names of the last axis of `values`, or its indices as text if the task has no labels."""
+        return self.interface.labels or tuple(map(str, range(self.values.shape[-1])))
+
+    def choose_classes(self) -> list[Any]:
+        """Return the most likely class of each instance, nested as its steps are; None where the model heard only silence."""
+        chosen = np.array(self.labels, object)[self.values.argmax(-1)]
+        chosen[self.find_silence()] = None
+        return [*chosen.tolist()]
+
+    def find_silence(self) -> npt.NDArray[np.bool_]:
+        """Return for each instance and step whether the model heard only silence."""
+        if len(self.labels) > 1 and find_served_kind(self.interface).has_silence:
+            return np.asarray(np.ptp(self.values.round(PROBABILITY_DECIMALS), axis=-1) == 0)
+        return np.zeros(self.values.shape[:-1], bool)
+
+    def to_documents(self) -> list[dict[str, Any]]:
+        """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
+        documents = self._format_answers()
+        if self.spans:
+            documents = [
+                {"start": start, "end": end, **one} for (start, end), one in zip(self.spans, documents, strict=True)
+            ]
+        if self.instances:
+            documents = [{"instance": at, **one} for at, one in zip(self.instances, documents, strict=True)]
+        return documents
+
+    def _format_answers(self) -> list[dict[str, Any]]:
+        labels, kind = self.labels, self.interface.kind
+        if self.detections is not None:
+            return [{"objects": [_format_detection(labels, one) for one in found]} for found in self.detections]
+        if kind == "regression":
+            shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
+            return [{"values": dict(zip(labels, row, strict=True))} for row in shortest.tolist()]
+        by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
+        if kind == "multilabel":
+            field, chosen = (
+                "labels",
+                [[labels[at] for at in np.flatnonzero(row >= MULTILABEL_THRESHOLD)] for row in self.values],
+            )
+        else:
+            field = "steps" if self.interface.steps else "label"
+            chosen = self.choose_classes()
+        return [
+            {field: best, "probabilities": dict(zip(labels, row, strict=True))}
+            for best, row in zip(chosen, by_label, strict=True)
+        ]
+
+    def reply(self) -> dict[str, Any]:
+        """Return the body of the HTTP response, as a JSON object in the form of `PredictionsReply`."""
+        return {
+            "predictions": self.to_documents(),
+            **({} if self.lines is None else {"lines": [*self.lines]}),
+            **({"notes": [*self.notes]} if self.notes else {}),
+        }
+
+
+def join_answers(batches: Sequence[Answers]) -> Answers:
+    """Return the answers for an input's batches as one. Only recordings have several."""
+    if len(batches) == 1:
+        return batches[0]
+    return Answers(
+        batches[0].interface,
+        np.concatenate([one.values for one in batches]),
+        notes=tuple(dict.fromkeys(note for one in batches for note in one.reading_notes)),
+        spans=tuple(span for one in batches for span in one.spans),
+        instances=tuple(at for one in batches for at in one.instances),
+        counts=reduce(add_counts, (one.counts for one in batches if one.counts), None),
+    ).note_outliers(join_outliers(found for one in batches for found in one.outliers))
+
+
+def collect_detections(
+    interface: ModelInterface, found: Sequence[Sequence[Detection]], min_score: float = 0, most: int | None = None
+) -> Answers:
+    """Return a detector's answers: of each image's objects, which are sorted by score, at `most` those that reach `min_score`."""
+    kept = tuple(tuple(one for one in own[:most] if one.score >= min_score) for own in found)
+    return Answers(interface, compute_best_scores(kept, len(interface.labels)), kept)
+
+
+def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_probabilities: bool = False) -> Float64:
+    """Convert a model's outputs [instances, *steps, numbers] into probabilities or predicted numbers."""
+    if interface.kind == "regression":
+        return raw.astype(np.float64)
+    if interface.kind == "classification" and len(interface.labels) == 1:
+        return np.ones(raw.shape)
+    if are_probabilities:
+        return complete_probabilities(interface.kind, raw)
+    return logits_to_probabilities(interface.kind, raw)
+
+
+def parse_answers(
+    interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()
+) -> Answers:
+    """Convert the JSON objects from `Answers.to_documents` back into `Answers`."""
+    if interface.kind == "detection":
+        places = {label: at for at, label in enumerate(interface.labels)}
+        found = tuple(
+            tuple(Detection(places[one["label"]], one["score"], *one["box"]) for one in document["objects"])
+            for document in documents
+        )
+        return Answers(interface, compute_best_scores(found, len(interface.labels)), found, tuple(notes))
+    field = "values" if interface.kind == "regression" else "probabilities"
+    values = np.array([[*document[field].values()] for document in documents], np.float64)
+    return Answers(interface, np.moveaxis(values, 1, -1), notes=tuple(notes))
+
+
+def logits_to_probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
+    """Apply a sigmoid for a multilabel task, and otherwise a softmax, for which a single logit z counts as the pair (0, z)."""
+    wide = logits.astype(np.float64)
+    if kind == "multilabel":
+        return np.asarray(np.exp(-np.logaddexp(0, -wide)))
+    if wide.shape[-1] == 1:
+        wide = np.concatenate([np.zeros_like(wide), wide], -1)
+    shares = np.exp(wide - wide.max(-1, keepdims=True))
+    return np.asarray(shares / shares.sum(-1, keepdims=True))
+
+
+def complete_probabilities(kind: Kind, given: npt.NDArray[Any]) -> Float64:
+    """Clip the probabilities that a model outputs to [0, 1]. A classifier's single probability p becomes (1 - p, p)."""
+    wide = given.astype(np.float64).clip(0, 1)
+    return np.concatenate([1 - wide, wide], -1) if kind == "classification" and wide.shape[-1] == 1 else wide
+
+
+def compute_best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Float64:
+    """Return the score of each class's best object in each image, or 0 if the image has no object of that class."""
+    scores = np.zeros((len(detections), classes))
+    for row, found in zip(scores, detections, strict=True):
+        for one in found:
+            row[one.label] = max(row[one.label], one.score)
+    return scores
+
+
+def _format_detection(labels: Sequence[str], detection: Detection) -> dict[str, Any]:
+    """Return a detection as it appears in an answer: its label's name, its score and its box."""
+    _, score, *box = detection.row()
+    return {"label": labels[detection.label], "score": score, "box": box}

@@ -1,0 +1,165 @@
+"""Count a version's input and answers in histograms, and find input that is far outside its training data (ADR 84)."""
+
+from collections.abc import Callable, Iterable, Sequence
+from itertools import accumulate
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.contracts.drift import Counts, Reference
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.federated.fleet.histograms import RESOLUTION, shorten_name
+from edgetrain.inputs.encoders import LazyExamples
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.models.inference.answers import Answers
+from edgetrain.models.inference.outliers import Fence, Outliers, build_fence
+from edgetrain.models.inference.quantities import PIECE_NUMBERS, UNKNOWN, InputMeter, Quantity, measure_answers
+
+#: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category besides its name.
+FIELD_BYTES, BINS_BYTES, CATEGORY_BYTES = 90, 400, 12
+#: A histogram names categories up to this many bytes. Later ones count as `OTHER`.
+MAX_CATEGORIES_BYTES: Final = limits.MAX_COUNTS_BYTES // 4
+OTHER: Final = "(other)"
+
+
+class HistogramCounter:
+    """Counts as many quantities as the limits allow, in their order. `left_out` has the names of the others."""
+
+    def __init__(self, quantities: Sequence[Quantity]) -> None:
+        self.left_out: list[str] = []
+        self._places: list[int] = []
+        self._fields: list[dict[str, Any]] = []
+        #: All histograms' bins and categories in one row: the histogram's position, its field, and the key there.
+        self._cells: list[tuple[int, str, int | str]] = []
+        room, starts = limits.MAX_COUNTS_BYTES, list[int]()
+        for (subject, name), at in {one.key: at for at, one in enumerate(quantities)}.items():
+            one, names = quantities[at], _name_categories(quantities[at].categories)
+            size = FIELD_BYTES + len(name.encode()) + (sum(map(_count_bytes, {*names})) or BINS_BYTES)
+            if size > room or len(starts) == limits.MAX_HISTOGRAMS:
+                self.left_out.append(name)
+                continue
+            room -= size
+            starts.append(len(self._cells))
+            self._places.append(at)
+            self._fields.append({"subject": subject, "name": name})
+            if names:
+                self._cells += [(len(starts) - 1, "categories", category) for category in names]
+            else:
+                self._fields[-1] |= {"centre": one.centre, "scale": one.scale}
+                self._cells += [(len(starts) - 1, "bins", key) for key in range(-limits.MAX_BIN, limits.MAX_BIN + 1)]
+        kept = [quantities[at] for at in self._places]
+        self._starts, self._sizes = np.array(starts, int), np.array([len(one.categories) for one in kept])
+        self._centres, self._scales = np.array([one.centre for one in kept]), np.array([one.scale or 1 for one in kept])
+
+    def count(self, values: Array) -> Counts:
+        """Return the histograms of values [examples, quantities]."""
+        step, totals = max(PIECE_NUMBERS // values.shape[1], 1), np.zeros(len(self._cells), int)
+        for begin in range(0, len(values), step):
+            cells = self._find_cells(values[begin : begin + step, self._places].astype(float))
+            totals += np.bincount(cells.ravel(), minlength=len(totals))
+        histograms = [{**fields, "bins": {}, "categories": {}} for fields in self._fields]
+        filled = np.flatnonzero(totals > 0)
+        for cell, total in zip(filled.tolist(), totals[filled].tolist(), strict=True):
+            at, field, key = self._cells[cell]
+            histograms[at][field][key] = histograms[at][field].get(key, 0) + total
+        return Counts.model_validate({"answers": len(values), "histograms": histograms})
+
+    def _find_cells(self, values: Array) -> Array:
+        bins = np.rint(RESOLUTION * np.arcsinh((values - self._centres) / self._scales))
+        is_known = (values >= 0) & (values < self._sizes) & (values == np.rint(values))
+        categories = np.where(is_known, values, self._sizes)
+        cells = np.where(self._sizes, categories, bins.clip(-limits.MAX_BIN, limits.MAX_BIN) + limits.MAX_BIN)
+        return np.asarray(self._starts + cells.astype(int))
+
+
+class Monitor:
+    """Compares a version's input with its training data, and counts. Its methods take the values that its `meter` has measured."""
+
+    def __init__(self, interface: ModelInterface, columns: Columns | None, reference: Reference | None) -> None:
+        self.meter = InputMeter(interface, columns)
+        histograms, ranges = (reference.counts.histograms, reference.ranges) if reference else ((), {})
+        self._grids = {(one.subject, one.name): one for one in histograms if one.bins}
+        self._inputs = self._apply_grids(self.meter.quantities)
+        self._fences = [
+            build_fence(one.name, one.centre, one.scale, ranges.get(one.name)) if one.has_range else Fence()
+            for one in self._inputs
+        ]
+        self._lows, self._highs = (np.array([fence[side] for fence in self._fences]) for side in (0, 1))
+        self._may_be_flag = np.array([*map(_may_be_flag, self._inputs)], bool)
+        #: Whether any input can get a note.
+        self.has_fences = any(fence.remark for fence in self._fences)
+        self._counter: HistogramCounter | None = None
+
+    @property
+    def left_out(self) -> Sequence[str]:
+        """The names of the quantities for which `count` has had no room."""
+        return self._counter.left_out if self._counter else ()
+
+    def find_outliers(self, values: Array, name_row: Callable[[int], str]) -> tuple[Outliers, ...]:
+        """Return the columns or summaries with values far outside the training data."""
+        is_far = (values < self._lows) | (values > self._highs)
+        if not is_far.any():
+            return ()
+        is_far &= ~(self._may_be_flag & ((values == 0) | (values == 1)))
+        return tuple(
+            Outliers(one.name, fence.remark, name_row(int(rows.argmax())), int(rows.sum()))
+            for one, fence, rows in zip(self._inputs, self._fences, is_far.T, strict=True)
+            if rows.any()
+        )
+
+    def count(self, values: Array, answers: Answers) -> Counts:
+        """Return the histograms of some examples' values and of their answers."""
+        quantities, answered = measure_answers(answers)
+        if self._counter is None:
+            self._counter = HistogramCounter([*self._apply_grids(quantities), *self._inputs])
+            if all(one.key != ("answer", "") for one in quantities):  # each label has its own histogram
+                self._counter.left_out += answers.labels[limits.MAX_COUNTED_LABELS :]
+        return self._counter.count(np.hstack([answered, values]))
+
+    def _apply_grids(self, quantities: Iterable[Quantity]) -> list[Quantity]:
+        """Return the quantities with the centres and scales of the reference, where it has any."""
+        return [
+            Quantity(one.subject, one.name, (), grid.centre, grid.scale) if (grid := self._grids.get(one.key)) else one
+            for one in quantities
+        ]
+
+
+class MeasuredExamples:
+    """Examples that are measured while the model reads them, so that no image is decoded twice."""
+
+    def __init__(self, meter: InputMeter, x: Array | LazyExamples) -> None:
+        self._meter, self._x, self._rows = meter, x, dict[int, Array]()
+
+    def __len__(self) -> int:
+        return len(self._x)
+
+    def __getitem__(self, row: int) -> Array:
+        example: Array = self._x[row]
+        if not isinstance(self._x, np.ndarray):
+            self._rows[row] = self._meter.measure(example[None])
+        return example
+
+    def collect_values(self) -> Array:
+        """Return the values [examples, quantities], after each example has been read."""
+        if isinstance(self._x, np.ndarray):
+            return self._meter.measure(self._x)
+        return np.concatenate([self._rows[row] for row in range(len(self))])
+
+
+def _may_be_flag(quantity: Quantity) -> bool:
+    """Return whether a deviation is at least half that of zeros and ones with this mean. Both may have noise."""
+    mean = quantity.centre
+    return 0 <= mean <= 1 and 4 * (quantity.scale or 0) ** 2 >= mean * (1 - mean)
+
+
+def _name_categories(categories: Sequence[str]) -> list[str]:
+    """Return the name under which each category is counted, and last that of any other value; none for a number."""
+    names = [*map(shorten_name, categories)]
+    sizes = zip(names, accumulate(map(_count_bytes, names)), strict=True)
+    return names and [*(name if size <= MAX_CATEGORIES_BYTES else OTHER for name, size in sizes), UNKNOWN]
+
+
+def _count_bytes(category: str) -> int:
+    return len(category.encode()) + CATEGORY_BYTES

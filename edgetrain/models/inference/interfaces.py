@@ -1,0 +1,134 @@
+"""Describe a version's interface: the input that it takes, and the form of its answers. This module does not import NumPy."""
+
+import json
+import math
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from edgetrain import keys, limits
+from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
+from edgetrain.contracts.columns import column_entries
+from edgetrain.contracts.predictions import InputColumn, ModelInterface
+from edgetrain.errors import DataInvalid
+from edgetrain.inputs.arrays.spec import ARRAYS
+from edgetrain.inputs.declarations import (
+    find_kind,
+    find_settings,
+)
+from edgetrain.inputs.images.spec import IMAGES, WHITE, Images
+from edgetrain.models.inference.versions import read_attached_onnx
+
+#: Upper bounds on the JSON bytes of one number, of an answer's field names, and of a window's place.
+NUMBER_BYTES, FIELD_BYTES, SPAN_BYTES = 18, 48, 120
+#: Bytes of a reply that are kept for its notes.
+NOTE_BYTES: Final = 100_000
+
+
+def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
+    """Return the interface of the version with this `task.json` or `detector.json`."""
+    if isinstance(spec, DetectorSpec):
+        return _describe_detector(spec, (spec.input.height, spec.input.width, 3))
+    if spec.kind == "detection":
+        return _describe_detector(spec, spec.x.shape)
+    table = spec.preprocessing.get(TABLE_COLUMNS)
+    entries = [] if table is None else column_entries(table)
+    kind, declared = find_kind(spec), find_settings(spec)
+    settings = declared or kind.settings()
+    labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
+    return ModelInterface(
+        task=spec.task,
+        title=spec.title,
+        kind=spec.kind,
+        labels=labels,
+        takes=kind.takes,
+        shape=spec.x.shape,
+        columns=tuple(map(_describe_column, entries)),
+        missing=() if table is None else table["missing"],
+        steps=spec.steps,
+        x_range=spec.preprocessing.get(X_RANGE),
+        ink=_find_ink_levels(spec) if kind is ARRAYS else None,
+        input=None if declared is None else declared.to_json(),
+        example={entry["name"]: _make_example_value(entry) for entry in entries} or settings.make_example(),
+        most_instances=min(
+            limits.PREDICTION_ROWS,
+            max(settings.count_most_examples(spec.x.shape), 1),
+            max(_count_answers_per_reply(labels, spec.steps, SPAN_BYTES if kind.has_recordings else 0), 1),
+            max(limits.PREDICTION_TEXT_INPUTS // (spec.text_inputs or 1), 1),
+        ),
+    )
+
+
+def read_served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
+    """Return the interface of a live version.
+
+    If the task has its own trainer, the interface is read from the version's `onnx.json`. `get` returns the bytes stored at a key.
+
+    Raises:
+        DataInvalid: that record is missing or damaged.
+    """
+    if isinstance(spec, DetectorSpec) or spec.trainer is None:
+        return describe_interface(spec)
+    if (found := read_attached_onnx(spec.task, version, get)) is None:
+        raise DataInvalid(f"version {version} of task {spec.task!r} is promoted, but has no {keys.ONNX_SPEC_FILE}")
+    return found[0].interface
+
+
+def answer_fits(interface: ModelInterface) -> bool:
+    """Return whether the answer for one instance fits within the size limit of a response."""
+    return _count_answers_per_reply(interface.labels, interface.steps) > 0
+
+
+def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
+    """Return the pixel values of paper and ink for the task `digits`. Other tasks get None: their characters have margins."""
+    known = spec.preprocessing
+    return (
+        (known["background"], known["ink"]) if spec.task == "digits" and {"background", "ink"} <= known.keys() else None
+    )
+
+
+def _describe_detector(spec: TaskSpec | DetectorSpec, shape: tuple[int, ...]) -> ModelInterface:
+    """Return the interface of a detector that takes images of this shape."""
+    return ModelInterface(
+        task=spec.task,
+        title=spec.title,
+        kind="detection",
+        labels=spec.labels,
+        takes=IMAGES.takes,
+        shape=shape,
+        columns=(),
+        missing=(),
+        steps=(),
+        x_range=(0, WHITE),
+        example=Images().make_example(),
+        most_instances=spec.most_instances or limits.MAX_INSTANCES,
+    )
+
+
+def _describe_column(entry: Mapping[str, Any]) -> InputColumn:
+    """Describe a table's input column from its stored entry. It accepts missing values unless it is a number without a stored mean."""
+    kind = entry["kind"]
+    return InputColumn(
+        name=entry["name"],
+        kind=kind,
+        takes_gaps=kind != "number" or entry.get("mean") is not None,
+        values=entry.get("values"),
+        unit=entry.get("unit"),
+        day_first=entry.get("day_first"),
+        zone=entry.get("zone"),
+        decimal=entry.get("decimal"),
+        thousands=entry.get("thousands"),
+    )
+
+
+def _make_example_value(entry: Mapping[str, Any]) -> str | float | None:
+    """Return a valid value of a column. It is not the column's mean, which is a statistic of the training data."""
+    if entry["kind"] == "category":
+        return next(iter(entry["values"]), None)
+    return {"date": "2024-01-31 12:00", "text": "A few words"}.get(entry["kind"], 0)
+
+
+def _count_answers_per_reply(labels: Sequence[str], steps: Sequence[int], span_bytes: int = 0) -> int:
+    """Return how many instances' answers fit within the size limit of a response, in the worst case."""
+    names = [len(json.dumps(label)) + 2 for label in labels]
+    step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))
+    return (limits.PREDICTION_BYTES - NOTE_BYTES) // (FIELD_BYTES + span_bytes + sum(names) + math.prod(steps) * step)

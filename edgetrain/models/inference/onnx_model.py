@@ -1,0 +1,191 @@
+"""Run the `model.onnx` of a trainer's version under ONNX Runtime, on one example at a time."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.usage_reports import disable_usage_reports
+from edgetrain.contracts.predictions import ImageInput
+from edgetrain.errors import DataInvalid, ProgramInvalid
+
+#: The types of an input, by their names in ONNX Runtime.
+INPUT_TYPES: Final = {
+    f"tensor({name})": np.dtype({"float": "float32", "double": "float64"}.get(name, name))
+    for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
+}
+#: Examples arrive as float32, which represents all integers below this one exactly.
+EXACT_INTEGER_LIMIT: Final = 2**24
+#: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
+FATAL_LOG_LEVEL: Final = 4
+#: The file and the C++ function that an error of ONNX Runtime names. They would crowd the reason out of a device's report.
+ERROR_ORIGIN: Final = re.compile(
+    r"^.*?Load model from .*? failed:|\S+\.(?:cc|h):\d+ [^()]*::[^()]*\([^()]*\)(?: const)? "
+)
+
+
+def load_onnx_runtime() -> Any:
+    """Import and return the package `onnxruntime`, with its telemetry off.
+
+    Raises:
+        ProgramInvalid: it is not installed.
+    """
+    disable_usage_reports()
+    try:
+        import onnxruntime  # noqa: TID251
+    except ModuleNotFoundError as error:
+        raise ProgramInvalid(f"{keys.ONNX_FILE} needs ONNX Runtime: pip install onnxruntime") from error
+    return onnxruntime
+
+
+class OnnxModel:
+    """A loaded `model.onnx`, with the methods of `FrozenModel`.
+
+    `shape` is that of an example, and `outputs` has the names of the outputs.
+    """
+
+    def __init__(
+        self,
+        model: Path | bytes,
+        threads: int = 1,
+        *,
+        shape: tuple[int, ...] | None = None,
+        image: ImageInput | None = None,
+    ) -> None:
+        """Load a file or its bytes. `shape` is the examples', for the axes whose length the graph leaves open.
+
+        With an `image`, examples are pixels from 0 to 255 as [height, width, colours], which are scaled and arranged for the graph.
+
+        Raises:
+            ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
+        """
+        onnxruntime = load_onnx_runtime()
+        options = onnxruntime.SessionOptions()
+        options.intra_op_num_threads, options.log_severity_level = threads, FATAL_LOG_LEVEL
+        try:
+            self._session: Any = onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])
+        except Exception as error:  # ONNX Runtime's errors have no common class
+            raise ProgramInvalid(f"ONNX Runtime cannot load {keys.ONNX_FILE}: {_format_on_one_line(error)}") from error
+        inputs = self._session.get_inputs()
+        if len(inputs) != 1 or inputs[0].type not in INPUT_TYPES:
+            found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
+            raise ProgramInvalid(
+                f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
+            )
+        self._name, self._type = inputs[0].name, INPUT_TYPES[inputs[0].type]
+        self._image, self._has_colours_first = image, False
+        if image is None:
+            self.shape = _find_example_shape(inputs[0].shape, shape)
+            self._batch_shape = (1, *self.shape)
+        else:
+            self.shape, self._batch_shape, self._has_colours_first = _find_image_layout(
+                inputs[0].shape, self._type, image, shape
+            )
+        self.outputs: tuple[str, ...] = tuple(one.name for one in self._session.get_outputs())
+
+    def run(self, example: Array, output: str) -> Array:
+        """Return an output for one example.
+
+        Raises:
+            DataInvalid: the example has fractions in place of whole numbers, or an id that an embedding lacks.
+            ProgramInvalid: the model fails, or does not answer with one array for the example.
+        """
+        (answer,) = self.compute_outputs(example, [output])
+        if not isinstance(answer, np.ndarray) or answer.dtype.kind != "f" or answer.shape[:1] != (1,):
+            found = f"{answer.dtype} {[*answer.shape]}" if isinstance(answer, np.ndarray) else type(answer).__name__
+            raise ProgramInvalid(
+                f"{keys.ONNX_FILE} answers one example with {output} as {found}: expected floats, with the batch as first axis"
+            )
+        return np.asarray(answer[0], np.float32)
+
+    def compute_outputs(self, example: Array, names: Sequence[str]) -> list[Any]:
+        """Return these outputs for one example, as the graph gives them. Raises as `run` does."""
+        batch = self._encode(example).reshape(self._batch_shape)
+        try:
+            return [*self._session.run([*names], {self._name: batch})]
+        except Exception as error:
+            if "out of data bounds" in str(error):
+                raise DataInvalid("an example has an id that the model's embedding has no row for") from error
+            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_format_on_one_line(error)}") from error
+
+    def _encode(self, example: Array) -> Array:
+        """Scale and arrange an example for the graph, and cast it to the input's type. Integer types accept only exact values."""
+        if self._image is not None:
+            mean, std = np.array(self._image.mean, np.float32), np.array(self._image.std, np.float32)
+            scaled = (example.reshape(self.shape).astype(np.float32) / 255 - mean) / std
+            example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
+        if self._type.kind != "f":
+            levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
+            low, high = max(levels[0], 1 - EXACT_INTEGER_LIMIT), min(levels[1], EXACT_INTEGER_LIMIT - 1)
+            if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
+                at = int(wrong.argmax())
+                raise DataInvalid(
+                    f"number {at} is {example.flat[at]:g}: expected a whole number from {low:,} to {high:,}"
+                )
+        with np.errstate(over="ignore"):  # the answer is then not finite
+            return example.astype(self._type, copy=False)
+
+
+def _find_example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
+    """Return the shape of an example for a graph with the input shape `sides`, checked against `wanted` if that is given.
+
+    In `sides`, a dynamic axis is a name or None.
+    """
+    takes, own = f"{keys.ONNX_FILE} takes {sides}", sides[1:]
+    if not sides or (isinstance(sides[0], int) and sides[0] != 1):
+        raise ProgramInvalid(
+            f"{takes}: expected a batch of one or of any size as first axis; export it with one example"
+        )
+    fixed = tuple(side for side in own if isinstance(side, int))
+    if wanted is None:
+        if len(fixed) != len(own):
+            raise ProgramInvalid(f"{takes}: expected a fixed length of each axis but the first; pad the examples")
+        return fixed
+    if len(own) == len(wanted) and all(
+        side == size or not isinstance(side, int) for side, size in zip(own, wanted, strict=True)
+    ):
+        return wanted
+    # Axes of length 1 do not change the order of the numbers.
+    if len(fixed) == len(own) and [side for side in fixed if side != 1] == [side for side in wanted if side != 1]:
+        return fixed
+    raise ProgramInvalid(
+        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; reshape or permute them inside the exported "
+        "module, or declare `image_input` for images"
+    )
+
+
+def _find_image_layout(
+    sides: list[int | str | None], dtype: np.dtype[Any], image: ImageInput, wanted: tuple[int, ...] | None
+) -> tuple[tuple[int, ...], tuple[int, ...], bool]:
+    """Return an image's shape, the shape in which the graph takes it, and whether that layout has the channels first.
+
+    `sides` is the graph's input shape. If its dynamic axes allow both layouts, PyTorch's (channels first) is chosen. torchvision's
+    detectors take an image without a batch axis.
+    """
+    if dtype.kind != "f":
+        raise ProgramInvalid(f"{keys.ONNX_FILE} takes {dtype}: expected floats, because the file has image_input")
+    height, width = image.size
+    for colours in (3, 1) if wanted is None else wanted[-1:]:
+        layouts = {
+            (1, colours, height, width): True,
+            (1, height, width, colours): False,
+            (colours, height, width): True,
+        }
+        for layout, is_first in layouts.items():
+            fits = len(sides) == len(layout) and all(
+                side == size or not isinstance(side, int) for side, size in zip(sides, layout, strict=True)
+            )
+            if fits and {len(image.mean), len(image.std)} <= {1, colours}:
+                return (height, width, colours), layout, is_first
+    raise ProgramInvalid(
+        f"{keys.ONNX_FILE} takes {sides}: expected one image of the size in image_input, such as [1, 3, {height}, {width}], and "
+        "there a mean and a std for each of its colours"
+    )
+
+
+def _format_on_one_line(error: Exception) -> str:
+    return ERROR_ORIGIN.sub("", " ".join(str(error).split()))

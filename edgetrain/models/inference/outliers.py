@@ -1,0 +1,82 @@
+"""Notes on input that is far outside the training data. web/src/prediction/outliers.ts has the same rule and words."""
+
+import math
+from collections.abc import Iterable, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.text.printable import shortened
+
+#: The standard deviations around the mean that a note names, if it knows no range.
+USUAL_DEVIATIONS: Final = 3
+
+
+class Fence(NamedTuple):
+    """Values below `low` or above `high` get the `remark`."""
+
+    low: float = -math.inf
+    high: float = math.inf
+    remark: str = ""
+
+
+class Outliers(NamedTuple):
+    """The `rows` whose column or summary `name` is far outside the training data, and where the `first` is."""
+
+    name: str
+    remark: str
+    first: str
+    rows: int
+
+    @property
+    def note(self) -> str:
+        """The sentence for the caller."""
+        return f"{self.remark}: {self.first}" + (f" and {self.rows - 1:,} more" if self.rows > 1 else "")
+
+
+def build_fence(name: str, mean: float, deviation: float | None, known: tuple[float, float] | None) -> Fence:
+    """Return the bounds of a number's plausible values. `known` is its range in the version's reference."""
+    remark = f"{shortened(name)} is far outside the training data"
+    if known is not None:
+        low, high = known
+        margin = (high - low) / 2
+        if deviation is None:
+            mean, deviation = low + margin, margin / 2 or 1
+        reach = limits.OUTLIER_DEVIATIONS * deviation
+        remark += f" (about {_format_range(known)})"
+        return Fence(min(mean - reach, low - margin), max(mean + reach, high + margin), remark)
+    if deviation is None:
+        return Fence()
+    usual, reach = USUAL_DEVIATIONS * deviation, limits.OUTLIER_DEVIATIONS_WITHOUT_RANGE * deviation
+    named = _format_range(round_outwards(mean - usual, mean + usual))
+    remark += f" ({named} is within {USUAL_DEVIATIONS} standard deviations of their mean)"
+    return Fence(mean - reach, mean + reach, remark)
+
+
+def round_outwards(low: float, high: float) -> tuple[float, float]:
+    """Widen a range to multiples of the power of ten that fits 3 to 30 times into it."""
+    exponent = math.floor(math.log10((high - low or abs(high) or 1) / 3))
+    step = float(f"1e{exponent}")
+    return float(f"{math.floor(low / step)}e{exponent}"), float(f"{math.ceil(high / step)}e{exponent}")
+
+
+def join_outliers(found: Iterable[Outliers]) -> tuple[Outliers, ...]:
+    """Add up the outliers of an input's batches, by name."""
+    joined: dict[str, Outliers] = {}
+    for one in found:
+        earlier = joined.get(one.name)
+        joined[one.name] = one if earlier is None else earlier._replace(rows=earlier.rows + one.rows)
+    return tuple(joined.values())
+
+
+def describe_outliers(found: Sequence[Outliers]) -> tuple[str, ...]:
+    """Return a note for each of the first columns, and one for all others."""
+    notes = tuple(one.note for one in found[: limits.MAX_OUTLIER_NOTES])
+    if others := len(found) - len(notes):
+        return (*notes, f"Further inputs that are far outside the training data: {others:,}")
+    return notes
+
+
+def _format_range(bounds: tuple[float, float]) -> str:
+    return " to ".join(np.format_float_positional(bound, trim="-") for bound in bounds)

@@ -1,0 +1,233 @@
+"""The predictor: a published version that answers raw input, which it encodes as its training did."""
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+from typing import Final, TypeVar
+
+import numpy as np
+from pydantic import ValidationError
+
+from edgetrain import keys, limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.option_words import Words
+from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, Contract, TaskSpec
+from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.predictions import ModelInterface, OnnxSpec
+from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramInvalid
+from edgetrain.inputs.declarations import (
+    find_served_kind,
+)
+from edgetrain.inputs.encoders import EncodedInputs, InputEncoder, Inputs
+from edgetrain.inputs.images.spec import IMAGES
+from edgetrain.inputs.refusals import name_request_option
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs, join_answers
+from edgetrain.models.inference.counting import MeasuredExamples, Monitor
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.onnx_detector import OnnxDetector
+from edgetrain.models.inference.onnx_model import OnnxModel
+from edgetrain.models.inference.recordings import RecordingEncoder
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
+
+Spec = TypeVar("Spec", bound=Contract)
+#: If an input has a number above this, an answer that is not finite is blamed on the input, not on the model.
+MAX_PLAUSIBLE_INPUT: Final = 1e15
+
+
+class Predictor:
+    """A loaded version of any task's model. Not thread-safe.
+
+    `detector` is set if the model finds objects, and `form` describes its columns if it takes rows. Except for a detector, `output` names
+    the model's output that has the answers.
+    """
+
+    def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
+        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`; for a trainer, `model.onnx`.
+
+        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator.
+
+        Raises:
+            ProgramInvalid: a file is missing or invalid; the message names it.
+        """
+        self.form: Form | None = None
+        #: The column from which training reads the classes of a table.
+        self.label_column: str = "label"
+        self.model: FrozenModel | OnnxModel
+        self._onnx: OnnxSpec | None = None
+        self.detector: Detector | OnnxDetector | None = None
+        #: The histograms and ranges of the version's test examples, if it has any.
+        self.reference: Reference | None = None
+        if (folder / keys.REFERENCE_FILE).exists():
+            self.reference = _read_spec(folder / keys.REFERENCE_FILE, Reference)
+        if (folder / keys.DETECTOR_FILE).exists():
+            self.detector = detector = Detector(folder, threads, delegate)
+            self.interface, self.model = describe_interface(detector.spec), detector.model
+            return
+        spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
+        self.label_column = spec.preprocessing.get(LABEL_COLUMN) or self.label_column
+        if spec.kind == "detection" and spec.trainer is None:
+            raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
+        if spec.trainer is None:
+            self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
+            self.interface, self.output = describe_interface(spec), self.model.output(LOGITS)
+            if math.prod(self.model.shape) != spec.x.size:
+                raise ProgramInvalid(
+                    f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"
+                )
+        elif delegate is not None:
+            raise ProgramInvalid(f"a delegate runs {keys.MODEL_FILE}, which a trainer's version lacks: leave it out")
+        else:
+            self._onnx = _read_spec(folder / keys.ONNX_SPEC_FILE, OnnxSpec)
+            self.interface, self.output = self._onnx.interface, self._onnx.output
+            self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
+            self.detector = self.model if isinstance(self.model, OnnxDetector) else None
+        if TABLE_COLUMNS in spec.preprocessing:
+            self.form = Form.from_spec(spec)[0]
+
+    def predict(
+        self,
+        inputs: Inputs,
+        *,
+        min_score: float | None = None,
+        max_detections: int | None = None,
+        words: Words = name_request_option,
+        count: bool = False,
+    ) -> Answers:
+        """Return the answers for a table's rows, an array of examples, images, or the windows of recordings.
+
+        `min_score` and `max_detections` override a detector's defaults. `words` spells a table-reading option in error messages.
+        With `count`, the answers have their `counts`. A detector's are those at its own threshold, whatever the caller has chosen.
+
+        Raises:
+            InputInvalid: the model does not take such input, or an instance is invalid.
+            ModelDiverged: the model returned numbers that are not finite.
+            ProgramInvalid: its output does not fit its task.
+        """
+        if self.detector is None and (min_score, max_detections) != (None, None):
+            raise InputInvalid(f"min_score and max_detections are for detectors, and {self.interface.task} is not one")
+        batches = self.encoder.encode(inputs, words)
+        return join_answers([self.answer_examples(batch, min_score, max_detections, count=count) for batch in batches])
+
+    def detect_objects(
+        self, rgb: Array, min_score: float | None, max_detections: int | None, *, count: bool
+    ) -> Answers:
+        """Return a detector's answers for a decoded image of any size, which is scaled as by `Detector.detect`."""
+        from edgetrain.inputs.images.decoding import resize  # imports Pillow, which takes time
+
+        examples = EncodedInputs(resize(rgb, *self.interface.shape[:2])[None])
+        return self.answer_examples(examples, min_score, max_detections, count=count)
+
+    def predict_in_batches(self, inputs: Inputs, *, words: Words = name_request_option) -> Iterator[Answers]:
+        """Yield the answers of `predict` while a long recording is read, in bounded memory."""
+        return map(self.answer_examples, self.encoder.encode(inputs, words))
+
+    @cached_property
+    def encoder(self) -> InputEncoder:
+        """The reader and encoder of the model's input."""
+        return open_encoder(self.interface, self.form)
+
+    @cached_property
+    def monitor(self) -> Monitor:
+        """What finds outliers in the model's input, and counts."""
+        return Monitor(self.interface, self.form.columns if self.form else None, self.reference)
+
+    def answer_examples(
+        self,
+        examples: EncodedInputs,
+        min_score: float | None = None,
+        max_detections: int | None = None,
+        *,
+        count: bool = False,
+    ) -> Answers:
+        """Run the model on a batch from the `encoder`. Its arguments and errors are those of `predict`."""
+        monitor, detector = self.monitor, self.detector
+        if not (count or monitor.has_fences):
+            return self._run_model(examples, min_score, max_detections)
+        examples = replace(examples, x=(x := MeasuredExamples(monitor.meter, examples.x)))
+        if detector is None or not count or (min_score, max_detections) == (None, None):
+            answers = usual = self._run_model(examples, min_score, max_detections)
+        else:  # a box never suppresses one with a higher score, so one search serves both thresholds
+            wanted = detector.min_score if min_score is None else min_score
+            most = max_detections and max(max_detections, limits.MAX_DETECTIONS)
+            found = self._run_model(examples, min(wanted, detector.min_score), most).detections or ()
+            answers = collect_detections(self.interface, found, wanted, max_detections)
+            usual = collect_detections(self.interface, found, detector.min_score)
+        values = x.collect_values()
+        if outliers := monitor.find_outliers(values, examples.name_row):
+            answers = answers.note_outliers(outliers)
+        return replace(answers, counts=monitor.count(values, usual)) if count else answers
+
+    def _run_model(self, examples: EncodedInputs, min_score: float | None, max_detections: int | None) -> Answers:
+        if self.detector is None:
+            answers = replace(self._compute_answers(examples), notes=examples.notes, lines=examples.lines)
+            return replace(answers, spans=examples.spans, instances=examples.instances)
+        found = tuple(
+            self.detector.detect(examples.x[row], min_score=min_score, max_detections=max_detections)
+            for row in range(len(examples.x))
+        )
+        return collect_detections(self.interface, found)
+
+    def largest_tensor(self) -> int:
+        """Return the bytes of the model's largest intermediate result, or of a larger weight."""
+        if isinstance(self.model, FrozenModel):
+            return self.model.largest_tensor()
+        return 0 if self._onnx is None else self._onnx.largest_tensor
+
+    def _compute_answers(self, examples: EncodedInputs) -> Answers:
+        """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
+        interface, onnx, x = self.interface, self._onnx, examples.x
+        outputs = []
+        for row in range(len(x)):
+            try:
+                outputs.append(self.model.run(x[row], self.output))
+            except DataInvalid as error:
+                raise InputInvalid(f"{examples.name_row(row)}: {error}") from error
+        raw = np.stack(outputs)
+        raw = (np.moveaxis(raw, 1, -1) if onnx and onnx.classes_first else raw).reshape(len(x), *interface.steps, -1)
+        if not (finite := np.isfinite(raw).reshape(len(x), -1).all(1)).all():
+            row = int(finite.argmin())
+            if np.abs(x[row]).max() > MAX_PLAUSIBLE_INPUT:
+                raise InputInvalid(f"{examples.name_row(row)} has a number that is too large for the model")
+            raise ModelDiverged(f"the model's answer for {examples.name_row(row)} is not finite")
+        values = convert_outputs(interface, raw, are_probabilities=bool(onnx and onnx.are_probabilities))
+        if interface.labels and values.shape[-1] != len(interface.labels):
+            raise ProgramInvalid(f"the model answers with {raw.shape[-1]} numbers: expected {len(interface.labels)}")
+        return Answers(interface, values)
+
+
+def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> OnnxModel:
+    """Load the ONNX model that a trainer exported, as its `onnx.json` describes it. Raises as `OnnxModel` does.
+
+    The result is an `OnnxDetector` if the description has a score threshold (`min_score`), and a plain `OnnxModel` otherwise.
+    """
+    shape, labels = described.interface.shape, described.interface.labels
+    if described.min_score is None:
+        return OnnxModel(model, threads, shape=shape, image=described.image)
+    return OnnxDetector(
+        model, threads, shape=shape, image=described.image, labels=labels, min_score=described.min_score
+    )
+
+
+def open_encoder(interface: ModelInterface, form: Form | None = None) -> InputEncoder:
+    """Return the reader and encoder of a model's kind of input. `form` describes the task's columns, if it takes rows."""
+    kind = find_served_kind(interface) if interface.ink is None else IMAGES
+    if (
+        kind.has_recordings
+    ):  # their decoder is imported with the first file: functions that only run a self-test lack it
+        return RecordingEncoder(interface, form)
+    encoder: type[InputEncoder] = kind.load_module("encode").Encoder
+    return encoder(interface, form)
+
+
+def _read_spec(file: Path, kind: type[Spec]) -> Spec:
+    """Read a model's description from a JSON file, or raise `ProgramInvalid` if it is unreadable or invalid."""
+    try:
+        return kind.model_validate_json(file.read_bytes())
+    except OSError as error:
+        raise ProgramInvalid(f"{file} cannot be read: {error.strerror}: expected a model's description") from error
+    except ValidationError as error:
+        raise ProgramInvalid(f"{file} is damaged, or of a later version: download the model again") from error

@@ -1,0 +1,133 @@
+"""The quantities by which a version is monitored, and their values for each example: of its input, and of its answer (ADR 84)."""
+
+import math
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.contracts.drift import Subject
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.federated.fleet.histograms import shorten_name
+from edgetrain.inputs.declarations import find_served_kind, find_served_settings
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
+from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD, Answers
+
+#: The categories of a cell that the task does not know, and of an answer without an object or a sound.
+UNKNOWN, NONE = "(unknown)", "(none)"
+NO_AND_YES, FLAGS, GAPS = ("no", "yes"), ("0", "1"), ("filled", "empty")
+#: A confidence is at least this far from 0 and from 1.
+MIN_DOUBT: Final = 1e-4
+#: Numbers of input that are summarised at once.
+PIECE_NUMBERS: Final = 2**18
+
+
+class Quantity(NamedTuple):
+    """A number of each example, or a position among `categories`. `centre` and `scale` are its mean and deviation, if known."""
+
+    subject: Subject
+    name: str = ""
+    categories: tuple[str, ...] = ()
+    centre: float = 0
+    scale: float | None = None
+
+    @property
+    def key(self) -> tuple[Subject, str]:
+        """The subject and the name of its histogram."""
+        return self.subject, shorten_name(self.name)
+
+    @property
+    def has_range(self) -> bool:
+        """Whether it is a number of the input, which may lie outside the training data."""
+        return self.subject in ("column", "input") and (not self.categories or self.scale is not None)
+
+
+class InputMeter:
+    """Measures the quantities of a model's encoded input: a table's `columns`, or else the summaries of its kind."""
+
+    def __init__(self, interface: ModelInterface, columns: Columns | None) -> None:
+        self._interface, self._columns = interface, columns
+        if columns is None:
+            self._summarize, self._settings = find_served_kind(interface).summarize, find_served_settings(interface)
+
+    @cached_property
+    def quantities(self) -> list[Quantity]:
+        """The quantities, in the order of their values."""
+        if self._columns is not None:
+            return [quantity for quantity, _, _ in self._places]
+        blank = np.zeros((1, *self._interface.shape), np.uint8)
+        return [Quantity("input", name) for name in self._summarize(self._settings, blank)]
+
+    def measure(self, x: Array) -> Array:
+        """Return the values [examples, quantities]."""
+        step = max(PIECE_NUMBERS // x[0].size, 1)
+        return np.concatenate([self._measure_piece(x[begin : begin + step]) for begin in range(0, len(x), step)])
+
+    def _measure_piece(self, x: Array) -> Array:
+        if self._columns is None:
+            return np.array([*self._summarize(self._settings, x).values()], float).T
+        x = x.reshape(len(x), -1)
+        values = x[:, [inputs.start for _, inputs, _ in self._places]].astype(np.float32, copy=False)
+        for at, (_, inputs, column) in enumerate(self._places):
+            if isinstance(column, Category):
+                values[:, at] = np.where(x[:, inputs].any(1), x[:, inputs].argmax(1), -1)
+            elif isinstance(column, Text):
+                values[:, at] = np.count_nonzero(x[:, inputs], axis=1)
+        return values
+
+    @cached_property
+    def _places(self) -> list[tuple[Quantity, slice, Column | None]]:
+        return [*_place_columns(self._columns.columns if self._columns else ())]
+
+
+def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
+    """Return the quantities of answers, and their values [examples, quantities]. With a class for each step, these are percentages."""
+    values, labels, kind = answers.values, answers.labels, answers.interface.kind
+    first, best = labels[: limits.MAX_COUNTED_LABELS], values.argmax(-1)
+    if kind == "regression":
+        return [Quantity("answer", label) for label in first], values[:, : len(first)]
+    if answers.detections is not None:
+        objects = np.array([*map(len, answers.detections)])
+        quantities = [Quantity("answer", "", (NONE, *labels)), Quantity("answer", "objects")]
+        measured = [np.where(objects, best + 1, 0), objects]
+    elif kind == "multilabel":
+        quantities = [Quantity("answer", label, NO_AND_YES) for label in first]
+        measured = [values[:, : len(first)] >= MULTILABEL_THRESHOLD]
+    elif answers.interface.steps:
+        quantities = [Quantity("answer", f"percent of {label}") for label in first]
+        measured = [100 * (best.reshape(len(best), -1) == at).mean(1) for at in range(len(first))]
+    else:
+        quantities, measured = (
+            [Quantity("answer", "", (NONE, *labels))],
+            [np.where(answers.find_silence(), 0, best + 1)],
+        )
+    highest = values.max(-1).reshape(len(values), -1).mean(1).clip(MIN_DOUBT, 1 - MIN_DOUBT)
+    return [*quantities, Quantity("confidence")], np.column_stack([*measured, np.log(highest / (1 - highest))])
+
+
+def _place_columns(columns: Sequence[Column]) -> Iterator[tuple[Quantity, slice, Column | None]]:
+    """Yield the quantities of columns, each with its inputs in an example. Dates always move on, so only their gaps count."""
+    begin = 0
+    for column in columns:
+        inputs = slice(begin, end := begin + len(column.scales))
+        if isinstance(column, Number):
+            yield _describe_number(column), inputs, column
+        elif isinstance(column, Category) and column.values:
+            yield Quantity("column", column.name, tuple(map(str, column.values))), inputs, column
+        elif isinstance(column, Text):
+            yield Quantity("column", f"length of {column.name}"), inputs, column
+        if column.gaps:
+            yield Quantity("gaps", column.name, GAPS), slice(end, end + 1), None
+        begin = end + column.gaps
+
+
+def _describe_number(column: Number) -> Quantity:
+    """Return a column's quantity. A deviation of 1 is the default, and tells nothing. That of a flag follows from its mean."""
+    mean, deviation = column.mean, abs(column.deviation)
+    if mean is None or deviation in (0, 1):
+        return Quantity("column", column.name, centre=mean or 0)
+    is_flag = 0 < mean < 1 and math.isclose(deviation**2, mean * (1 - mean), abs_tol=deviation / 1000)
+    return Quantity("column", column.name, FLAGS if is_flag else (), mean, deviation)

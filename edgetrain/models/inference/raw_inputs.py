@@ -1,0 +1,51 @@
+"""Record in a version's `task.json` the form of its training data, so that raw input can be read in the same way."""
+
+from typing import Any
+
+from edgetrain.contracts import AT_SITES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
+from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.predictions import FROM_ARRAYS
+from edgetrain.federated.fleet.histograms import shorten_name
+from edgetrain.inputs.arrays.summaries import name_input
+from edgetrain.inputs.declarations import (
+    find_kind,
+)
+from edgetrain.inputs.tables.columns import Columns, Number
+
+
+def add_column_names(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
+    """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label column, if known."""
+    preprocessing, columns = dict(spec.preprocessing), () if index is None else index.columns
+    if columns and all(columns) and len(set(columns)) == len(columns):
+        preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
+    if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:
+        preprocessing[LABEL_COLUMN] = index.source["label_column"]
+    return preprocessing
+
+
+def make_from_arrays_entry(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
+    """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays; otherwise {}."""
+    are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
+    marked = spec.model_copy(update={"preprocessing": spec.preprocessing | {FROM_ARRAYS: True}})
+    return {FROM_ARRAYS: True} if are_arrays and find_kind(marked) is not find_kind(spec) else {}
+
+
+def complete_spec(spec: TaskSpec, index: DataIndex) -> TaskSpec:
+    """Return a training job's `task.json` with what only the import knows about the data."""
+    return spec.model_copy(
+        update={"preprocessing": add_column_names(spec, index) | make_from_arrays_entry(spec, index)}
+    )
+
+
+def name_reference_columns(reference: Reference, spec: TaskSpec) -> Reference:
+    """Return a training job's reference with the names of the columns that `complete_spec` has added, in place of their positions."""
+    if TABLE_COLUMNS not in spec.preprocessing:
+        return reference
+    columns = {name_input(at): name for at, name in enumerate(Columns.of_json(spec.preprocessing[TABLE_COLUMNS]).names)}
+    histograms, ranges = [*reference.counts.histograms], {}
+    for at, one in enumerate(histograms):
+        if one.subject == "input" and one.name in columns:
+            histograms[at] = one.model_copy(update={"subject": "column", "name": shorten_name(columns[one.name])})
+            ranges[columns[one.name]] = reference.ranges[one.name]
+    counts = reference.counts.model_copy(update={"histograms": tuple(histograms)})
+    return Reference(counts=counts, ranges=ranges or reference.ranges)

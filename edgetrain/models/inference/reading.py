@@ -1,0 +1,187 @@
+"""Read a predictor's input from a request, from parsed JSON, and from files. All functions raise `InputInvalid`."""
+
+import io
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from email.message import Message
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.json_text import JsonInvalid, parse_json
+from edgetrain.common.text.printable import shortened
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.errors import InputInvalid
+from edgetrain.inputs import bounds
+from edgetrain.inputs.arrays.encode import ensure_batch_axis, load_array, parse_numbers
+from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, JSON_ENDINGS, InputEncoder, Inputs, Recordings
+from edgetrain.inputs.examples import InputOrigin
+from edgetrain.inputs.images.examples import is_image_file
+from edgetrain.inputs.images.spec import IMAGES
+from edgetrain.inputs.refusals import (
+    WRONG_INPUT_TYPE,
+    as_input_invalid,
+    describe_expected_instance,
+)
+from edgetrain.inputs.registry import describe_media_types, list_media_types
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.positions import are_positions, name_by_position
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.predictor import Predictor, open_encoder
+
+JSON: Final = "application/json"
+#: What `deployment.predict` sends: examples that are already encoded.
+NPY: Final = "application/x-npy"
+INSTANCES: Final = "instances"
+
+
+def read_body(
+    predictor: Predictor,
+    body: bytes,
+    media_type: str,
+    reading: Reading | None = None,
+    separator: str | None = None,
+    options: Mapping[str, str] | None = None,
+) -> Inputs:
+    """Parse a request's body into the predictor's input, and enforce the limits on a request's size.
+
+    Args:
+        predictor: the model that the input is for.
+        body: JSON, CSV, an `.npy` file, or a file of the model's kind.
+        media_type: the request's content type, which may have a `charset`.
+        reading: the caller's options for a table's numbers and dates.
+        separator: if rows in JSON were copied from a CSV file, that file's separator.
+        options: the caller's options for a log.
+    """
+    header, interface = Message(), predictor.interface
+    header["Content-Type"] = media_type or "none/none"
+    kind, charset = header.get_content_type(), header.get_content_charset()
+    bounds.check_bytes(body)
+    encoder, origin = (
+        open_encoder(interface, predictor.form),
+        InputOrigin("the body", reading or Reading(), options or {}),
+    )
+    inputs: Inputs
+    if kind in IMAGES.media_types:
+        inputs = [body]
+    elif kind == NPY:
+        bounds.check_array(body)
+        inputs = ensure_batch_axis(interface, load_array(io.BytesIO(body), "the body"))
+        bounds.check_count(interface, len(inputs), "arrays")
+    elif kind == JSON:
+        with as_input_invalid():
+            text = decode(body, "the body", charset)
+        bounds.check_nesting(text)
+        instances = _extract_instances(_parse_json_text(text, "the body"), "the body")
+        bounds.check_instances(interface, instances)
+        inputs = read_instances(predictor, instances)
+        if isinstance(inputs, Table):
+            inputs = replace(inputs, separator=separator or ",")
+    elif kind in (CSV, *list_media_types()):
+        inputs = encoder.read_body(body, kind, replace(origin, reading=replace(reading or Reading(), encoding=charset)))
+    else:
+        raise InputInvalid(
+            f"the content type is {shortened(media_type) or 'missing'}: expected {describe_media_types()}",
+            code=WRONG_INPUT_TYPE,
+        )
+    if unused := [name for name in origin.options if not takes_option(encoder, inputs, name)]:
+        raise InputInvalid(f"{unused[0]} is for the rows of a log: leave it out")
+    if (origin.reading != Reading() or separator is not None) and not takes_option(encoder, inputs, "decimal_mark"):
+        raise InputInvalid("date_order, decimal_mark and separator are for the rows of a table: leave them out")
+    return encoder.limit_request(encoder.apply_options(inputs, origin) if kind in (JSON, NPY) else inputs)
+
+
+def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:
+    """Return whether a data option has an effect on how this input is read."""
+    return isinstance(inputs, Table | Recordings) and name in encoder.kind.reading_options
+
+
+def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
+    """Convert parsed JSON into the predictor's input: objects by column name, lists of numbers, or files in base64.
+
+    Error messages call the list `where`, and count its rows from `first`.
+    """
+    return parse_instances(predictor.interface, instances, where=where, first=first)
+
+
+def parse_instances(
+    interface: ModelInterface, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0
+) -> Inputs:
+    """Convert parsed JSON into a model's input. Unlike `read_instances`, it needs only the model's interface.
+
+    Error messages call the list `where`, and count its rows from `first`.
+    """
+    if not instances:
+        raise InputInvalid(f"{where} is empty: expected at least {describe_expected_instance(interface)}")
+    rows = [f"{where}, row {first + at}" for at in range(len(instances))]
+    if are_positions(column.name for column in interface.columns):
+        instances = [name_by_position(one) if isinstance(one, list) else one for one in instances]
+    if isinstance(instances[0], Mapping):
+        return open_encoder(interface).parse_objects(instances, where, first)
+    if any(column.kind != "number" for column in interface.columns):
+        raise InputInvalid(f"{rows[0]} is not an object: expected {describe_expected_instance(interface)}")
+    return np.stack([parse_numbers(interface, instance, row) for instance, row in zip(instances, rows, strict=True)])
+
+
+def read_file(
+    predictor: Predictor, path: Path, reading: Reading | None = None, options: Mapping[str, str] | None = None
+) -> Inputs:
+    """Return the input in a file: one of the model's kind, `.npy` or `.npz`, `.json` or `.jsonl`."""
+    return read_input_file(predictor.interface, predictor.form, path, reading, options)
+
+
+def read_input_file(
+    interface: ModelInterface,
+    form: Form | None,
+    path: Path,
+    reading: Reading | None = None,
+    options: Mapping[str, str] | None = None,
+) -> Inputs:
+    """Read a file as a model's input. Unlike `read_file`, it needs no loaded model.
+
+    `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table, and `options` for a log.
+    """
+    ending, encoder = path.suffix.lower(), open_encoder(interface, form)
+    origin = InputOrigin(str(path), reading, options or {})
+    try:
+        if ending in ARRAY_ENDINGS:
+            return ensure_batch_axis(interface, load_array(path, str(path)))
+        if ending in JSON_ENDINGS:
+            inputs = parse_instances(interface, read_json_instances(path), where=str(path))
+            return encoder.apply_options(inputs, origin)
+        if is_image_file(path):
+            return [path]
+        return encoder.read_file(path, origin)
+    except OSError as error:
+        raise InputInvalid(f"{path} cannot be read: {error.strerror or error}") from error
+
+
+def _parse_json_text(text: str, where: str) -> Any:
+    """Parse JSON, or raise `InputInvalid` with a message that calls the text `where`."""
+    try:
+        return parse_json(text)
+    except JsonInvalid as error:
+        raise InputInvalid(f"{where} is not JSON: {error}") from error
+
+
+def _extract_instances(document: Any, where: str) -> list[Any]:
+    """Return the list in `{"instances": [...]}`, or raise `InputInvalid` for any other document."""
+    if not isinstance(document, dict) or set(document) != {INSTANCES} or not isinstance(document[INSTANCES], list):
+        raise InputInvalid(f'{where} is another document: expected {{"{INSTANCES}": [...]}} and no other field')
+    return [*document[INSTANCES]]
+
+
+def read_json_instances(path: Path) -> list[Any]:
+    """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
+    with as_input_invalid():
+        text = decode(path.read_bytes(), str(path))
+    if path.suffix.lower() != ".json":
+        lines = enumerate(text.split("\n"), 1)
+        return [_parse_json_text(line, f"{path}, line {number}") for number, line in lines if line.strip()]
+    document = _parse_json_text(text, str(path))
+    if isinstance(document, dict) and INSTANCES in document:
+        return _extract_instances(document, str(path))
+    return document if isinstance(document, list) else [document]

@@ -1,0 +1,150 @@
+"""Read recordings for a prediction: files such as logs and sounds, which their kind cuts into any number of examples."""
+
+import io
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.text.option_words import Words, worded
+from edgetrain.errors import DataFileInvalid, InputInvalid, UsageError
+from edgetrain.inputs import bounds
+from edgetrain.inputs.declarations import find_served_settings
+from edgetrain.inputs.encoders import (
+    CSV,
+    EncodedInputs,
+    InputEncoder,
+    Inputs,
+    Recording,
+    Recordings,
+    decode_base64_file,
+    select_endings,
+)
+from edgetrain.inputs.examples import ExampleBatch, InputOrigin
+from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_option
+from edgetrain.inputs.tables.encode import TEXT, build_table
+from edgetrain.inputs.tables.table import Table
+
+#: A key of JSON rows is a column if this share of them has it. The table then grows no faster than its text.
+MIN_KEY_SHARE: Final = 1 / 8
+
+
+class RecordingEncoder(InputEncoder):
+    """Gives the examples of a kind's `encode_file`."""
+
+    def group_files(self, files: Sequence[Path]) -> list[list[Path]]:
+        """Return the kind's own files, then arrays and JSON, and last its text files."""
+        own = {*self.kind.endings}
+        return [select_endings(files, *own - {TEXT}), *super().group_files(files), select_endings(files, *own & {TEXT})]
+
+    def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
+        """Return the file as a recording."""
+        return Recordings([Recording(path, origin)])
+
+    def read_body(self, body: bytes, media_type: str, origin: InputOrigin, /) -> Inputs:
+        """Return the body as a recording. The API passes on a file of an unknown format as a table."""
+        if media_type not in (CSV, *self.kind.media_types):
+            return super().read_body(body, media_type, origin)
+        if self.kind.reads_tables:
+            bounds.check_log_rows(bounds.count_lines(body) - 1)
+        options = {**origin.options, "max_columns": bounds.compute_max_columns(self.interface)}
+        return Recordings([Recording(body, replace(origin, options=options))])
+
+    def read_bytes(self, bodies: Sequence[bytes], /) -> Inputs:
+        """Return each file's bytes as a recording."""
+        return Recordings([Recording(body, InputOrigin(f"recording {at}")) for at, body in enumerate(bodies)])
+
+    def parse_objects(self, instances: Sequence[Any], where: str, first: int, /) -> Inputs:
+        """Return files in base64; or the rows of one table, in which an absent key is a missing value."""
+        if not self.kind.reads_tables:
+            named = {f"{where}, row {at}": one for at, one in enumerate(instances, first)}
+            return Recordings(
+                [
+                    Recording(decode_base64_file(self.interface, one, row), InputOrigin(row))
+                    for row, one in named.items()
+                ]
+            )
+        counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
+        gaps = {str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances)}
+        rows = [{**gaps, **one} if isinstance(one, Mapping) else one for one in instances]
+        return build_table(self.interface, tuple(gaps), rows, where, first)
+
+    def apply_options(self, inputs: Inputs, origin: InputOrigin, /) -> Inputs:
+        """Return rows as one recording that is read with the caller's options."""
+        inputs = super().apply_options(inputs, origin)
+        return (
+            Recordings([Recording(inputs, replace(origin, where=inputs.where))])
+            if isinstance(inputs, Table)
+            else inputs
+        )
+
+    def limit_request(self, inputs: Inputs, /) -> Inputs:
+        """Cut the recordings before the model runs, and stop as soon as they give too many windows."""
+        if not isinstance(inputs, Recordings):
+            return inputs
+        batches, count, most = [], 0, self.interface.most_instances
+        for batch in self.encode(inputs, name_request_option):
+            batches.append(batch)
+            if (count := count + len(batch)) > most:
+                raise InputInvalid(
+                    f"the body has more than {most:,} windows: send it in several requests, or use `edgetrain predict`",
+                    code=TOO_LARGE,
+                )
+        return EncodedInputs(
+            np.concatenate([np.asarray(batch.x) for batch in batches]),
+            tuple(dict.fromkeys(note for batch in batches for note in batch.notes)),
+            spans=tuple(span for batch in batches for span in batch.spans),
+            instances=tuple(at for batch in batches for at in batch.instances),
+        )
+
+    def encode_raw(self, inputs: Inputs, words: Words, /) -> Iterator[EncodedInputs]:
+        """Yield the examples of each recording while it is read. Its last batch has its notes."""
+        if isinstance(inputs, Table) and self.kind.reads_tables:
+            inputs = Recordings([Recording(inputs, InputOrigin(inputs.where))])
+        if not isinstance(inputs, Recordings):
+            yield from super().encode_raw(inputs, words)
+            return
+        for at, recording in enumerate(inputs.items):
+            batches, notes, held = self._cut(recording), dict[str, None](), None
+            while (batch := _read_next(batches, words)) is not None:
+                notes |= dict.fromkeys(batch.notes)
+                if len(batch.x):
+                    if held is not None:
+                        yield held
+                    held = EncodedInputs(
+                        batch.x, spans=batch.spans, instances=(at,) * len(batch.x) if len(inputs) > 1 else ()
+                    )
+            if held is None:
+                expected = find_served_settings(self.interface).describe()
+                raise InputInvalid(
+                    ". ".join([f"{recording.origin.where} gives no example: expected {expected}", *notes])
+                )
+            yield replace(held, notes=tuple(notes))
+
+    def _cut(self, recording: Recording) -> Iterator[ExampleBatch]:
+        content, origin, settings = recording.content, recording.origin, find_served_settings(self.interface)
+        if isinstance(content, Table):
+            yield from self.kind.load_module("encode").encode_table(settings, content, origin)
+            return
+        try:
+            with content.open("rb") if isinstance(content, Path) else io.BytesIO(content) as file:
+                yield from self.kind.encode.encode_file(settings, file, origin)
+        except OSError as error:
+            raise InputInvalid(f"{origin.where} cannot be read: {error.strerror or error}") from error
+
+
+def _read_next(batches: Iterator[ExampleBatch], words: Words) -> ExampleBatch | None:
+    """Return a recording's next batch, or None at its end. A fault that a stream would skip refuses the whole recording."""
+    with as_input_invalid(), worded(words):
+        try:
+            batch = next(batches, None)
+        except UsageError as error:
+            if isinstance(error, DataFileInvalid | InputInvalid):
+                raise
+            raise InputInvalid(str(error)) from error  # an option's value
+    if batch is not None and batch.faults:
+        raise InputInvalid(batch.faults[0])
+    return batch

@@ -1,0 +1,91 @@
+"""Build a version's `reference.json`: the histograms and ranges of its test examples (ADR 84)."""
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts.drift import Reference
+from edgetrain.federated.fleet.histograms import hide_small_groups
+from edgetrain.inputs.images.spec import is_like_image
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs
+from edgetrain.models.inference.counting import HistogramCounter
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.outliers import round_outwards
+from edgetrain.models.inference.quantities import InputMeter, Quantity, measure_answers
+from edgetrain.models.runtime.metrics.evaluation import detections_in
+
+#: A smaller deviation, relative to the mean, is the rounding of float32.
+ROUNDING: Final = 1e-6
+#: If a larger share of the test examples are outliers by a task's mean and deviation, these are out of date.
+MAX_FAR_SHARE: Final = 0.05
+#: Of large examples, a reference takes only this many numbers, but no fewer examples than it does of images.
+MAX_SAMPLE_NUMBERS: Final = 2**23
+
+
+def sample_reference(
+    spec: TaskSpec, x: Array, infer: Callable[[Array], Array] | None, min_score: float = MIN_SCORE
+) -> Reference | None:
+    """Return the reference of a sample of the test examples `x`; None if they are too few.
+
+    `infer` returns the model's raw outputs; without it only the input is counted. `min_score` is a detector's threshold.
+    """
+    if len(x) < limits.MIN_COUNTED_ANSWERS:
+        return None
+    interface, most = describe_interface(spec), limits.MAX_REFERENCE_IMAGES
+    if not is_like_image(spec.x.shape):
+        size = max(spec.x.size, math.prod(spec.steps) * len(spec.labels))
+        most = min(max(MAX_SAMPLE_NUMBERS // size, most), limits.MAX_REFERENCE_EXAMPLES)
+    if len(x) > most:  # even steps could follow a period of the rows
+        x = x[np.sort(np.random.default_rng(0).choice(len(x), most, replace=False))]
+    if infer is None:
+        return build_reference(spec, x, None)
+    if spec.kind == "detection":
+        return build_reference(spec, x, collect_detections(interface, detections_in(spec, infer(x)), min_score))
+    outputs = infer(x).reshape(len(x), *interface.steps, -1)
+    return build_reference(spec, x, Answers(interface, convert_outputs(interface, outputs)))
+
+
+def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Reference | None:
+    """Return the reference of examples and their answers, without small groups or exact values; None if they are too few."""
+    if len(x) < limits.MIN_COUNTED_ANSWERS:
+        return None
+    table = spec.preprocessing.get(TABLE_COLUMNS)
+    meter = InputMeter(describe_interface(spec), None if table is None else Columns.of_json(table))
+    quantities, values = meter.quantities, meter.measure(x).astype(float)
+    if answers is not None:
+        first, answered = measure_answers(answers)
+        quantities, values = [*first, *quantities], np.hstack([answered, values])
+    # A trainer's examples may have NaN, which no predictor accepts.
+    values = values[np.isfinite(values).all(1)]
+    if not quantities or len(values) < limits.MIN_COUNTED_ANSWERS:
+        return None
+    pairs = [*zip(quantities, values.T, strict=True)]
+    counts = HistogramCounter([_fit_grid(one, own) for one, own in pairs]).count(values)
+    return Reference(
+        counts=hide_small_groups(counts, limits.MIN_REFERENCE_GROUP),
+        ranges={one.name: round_outwards(own.min(), own.max()) for one, own in pairs if one.has_range},
+    )
+
+
+def _fit_grid(quantity: Quantity, values: Array) -> Quantity:
+    """Return a quantity with the rounded mean and deviation of its values, unless those of the task fit them."""
+    if quantity.scale is not None:
+        is_far = np.abs(values - quantity.centre) > limits.OUTLIER_DEVIATIONS * quantity.scale
+        if quantity.categories:  # a flag, whose gaps are filled with its mean
+            is_far = ~np.isin(values, np.array([0, 1, quantity.centre], np.float32))
+        if is_far.mean() <= MAX_FAR_SHARE:
+            return quantity
+    elif quantity.categories:
+        return quantity
+    mean, deviation = float(values.mean()), float(values.std())
+    if deviation <= ROUNDING * abs(mean):
+        return Quantity(quantity.subject, quantity.name, centre=float(f"{mean:.6g}"))
+    digits = 1 - math.floor(math.log10(deviation))
+    return Quantity(quantity.subject, quantity.name, (), round(mean, digits) + 0.0, round(deviation, digits))

@@ -1,0 +1,71 @@
+"""Train a model on one owner's examples, round by round, without a server."""
+
+import time
+from collections.abc import Callable, Mapping
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import ClientSettings
+from edgetrain.federated.auxiliary_tensors import Tensors, drop_auxiliary_tensors
+from edgetrain.federated.learners.base import Step
+from edgetrain.federated.protocol.assignment import make_client_rng
+from edgetrain.federated.schedules import compute_rate_factor
+from edgetrain.models.runtime.learners import CachingLearner, sum_examples
+from edgetrain.models.runtime.own_data import Inputs, as_array
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+
+def train_alone(
+    program: Program,
+    first: Tensors,
+    x: Inputs,
+    y: Mapping[str, Array],
+    settings: ClientSettings,
+    rounds: int,
+    *,
+    seed: int,
+    client: str,
+    until: float | None = None,
+    clock: Callable[[], float] = time.time,
+) -> tuple[Tensors, int]:
+    """Train from the `first` weights without noise. Return the weights, and how many rounds were finished before `until`."""
+    own, done = drop_auxiliary_tensors(first), 0
+    if isinstance(program, TrainingProgram) and program.spec.learner is not None:
+        return _learn_alone(program, own, as_array(x), y, rounds, seed, lambda: until is not None and clock() > until)
+    if settings.example_privacy is not None:
+        size = max(1, round(settings.example_privacy.sampling_rate * len(x)))
+        settings = settings.model_copy(update={"example_privacy": None, "batch_size": size})
+    # In the run, its moments last, too.
+    optimizer = (
+        program.optimizer_for(settings)
+        if settings.shared_moments and not isinstance(program, SelfTrainingProgram)
+        else None
+    )
+    for number in range(1, rounds + 1):
+        rate = settings.learning_rate * compute_rate_factor(settings.schedule, number, rounds)
+        of_round = settings.model_copy(update={"learning_rate": rate, "schedule": None})
+        draws = make_client_rng(seed, number, client)
+        outcome = program.train(
+            own, x, y, of_round, draws, deadline=until, optimizer=optimizer, clock=clock, round_number=number
+        )
+        if outcome.stopped:
+            break
+        own, done = outcome.weights, number
+    return own, done
+
+
+def _learn_alone(
+    program: TrainingProgram,
+    model: Tensors,
+    x: Array,
+    y: Mapping[str, Array],
+    rounds: int,
+    seed: int,
+    is_late: Callable[[], bool],
+) -> tuple[Tensors, int]:
+    held, done = CachingLearner(program.spec), 0
+    for step in (Step(number, seed) for number in range(1, rounds + 1)):
+        if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
+            break
+        model, done = held.learner.compute_next_model(model, found.sums, step), step.round
+    return drop_auxiliary_tensors(model), done

@@ -1,0 +1,128 @@
+"""Central training with a training program: the same arithmetic as a federation's clients, on all examples at once.
+
+Large batches: P. Goyal et al., "Accurate, Large Minibatch SGD: Training ImageNet in 1 Hour" (2017). If the batch is multiplied by k, so is
+the learning rate (section 2.1, the linear scaling rule), after a gradual warm-up (section 2.2): with eta the rate of the small batch, the
+rate of step t = 0, 1, ... is
+
+    eta + (k eta - eta) min(1, t / T)                         T: the steps of the warm-up, five epochs in the paper
+
+With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A. Panigrahi, S. Arora: "On the SDEs and Scaling
+Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
+"""
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count
+from math import ceil, sqrt
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float32
+from edgetrain.contracts import ClientSettings, OptimizerName
+from edgetrain.models.runtime.metrics.evaluation import evaluate
+from edgetrain.models.runtime.steps import Rows, batches
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+Labels = Mapping[str, npt.NDArray[Any]]
+
+
+@dataclass(frozen=True)
+class Examples:
+    """`x` float32 [examples, ...], and each of a program's labels [examples]."""
+
+    x: Float32
+    y: Labels
+
+
+@dataclass(frozen=True)
+class Point:
+    """The model's metrics after `epochs` passes over all examples; `seconds` is the time of the training steps only."""
+
+    epochs: float
+    seconds: float
+    metrics: dict[str, float]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """Batches of `batch_size`, and a learning rate that rises from `first_rate` to `learning_rate` over `warm_up_epochs`."""
+
+    batch_size: int
+    learning_rate: float
+    first_rate: float
+    warm_up_epochs: float = 0.0
+
+    def rate(self, step: int, examples: int) -> float:
+        """Return the learning rate of step 0, 1, ... for a given number of examples."""
+        warm_up = ceil(self.warm_up_epochs * ceil(examples / self.batch_size))
+        share = min(1.0, step / warm_up) if warm_up else 1.0
+        return self.first_rate + (self.learning_rate - self.first_rate) * share
+
+
+def plain(batch_size: int, learning_rate: float) -> Plan:
+    """Return a plan with a constant learning rate."""
+    return Plan(batch_size, learning_rate, learning_rate)
+
+
+def large_batch(small: Plan, times: int, warm_up_epochs: float, optimizer: OptimizerName = "sgd") -> Plan:
+    """Return a plan with `times` the batch size, the optimiser's scaling rule, and a gradual warm-up."""
+    return Plan(
+        batch_size=times * small.batch_size,
+        learning_rate=(times if optimizer == "sgd" else sqrt(times)) * small.learning_rate,
+        first_rate=small.learning_rate,
+        warm_up_epochs=warm_up_epochs,
+    )
+
+
+def train_centrally(
+    program: TrainingProgram,
+    base: Mapping[str, Float32],
+    train: Examples,
+    test: Examples,
+    settings: ClientSettings,
+    plan: Plan,
+    marks: Sequence[int],
+    rng: np.random.Generator,
+    *,
+    clock: Callable[[], float] = time.perf_counter,
+) -> Iterator[Point]:
+    """Train from `base` on batches that `rng` shuffles in each epoch; yield a point for `base`, then one at each of `marks`.
+
+    `marks` are increasing numbers of examples: a point follows the first step that has reached such a number. Of `settings` only the
+    optimiser and the clipping norm are used.
+
+    Raises:
+        DataInvalid: examples or `base` do not match the program's spec.
+        TrainingFailed: the loss is not finite.
+        ModelDiverged: a logit is not finite.
+    """
+    weights, seconds, trained, optimizer = dict(base), 0.0, 0, program.optimizer_for(settings)
+    steps = _planned(len(train.x), plan, rng)
+    own = settings.model_copy(update={"proximal_mu": 0.0})
+    yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
+    for mark in marks:
+        due = []
+        while trained < mark:
+            due.append(next(steps))
+            trained += len(due[-1][0])
+        began = clock()
+        weights = program.train_on(weights, train.x, train.y, own, due, optimizer=optimizer, draws=rng).weights
+        seconds += clock() - began
+        yield Point(trained / len(train.x), seconds, evaluate(program, weights, test.x, test.y))
+
+
+def marks_of(examples: int, epochs: float) -> tuple[int, ...]:
+    """Return the numbers of examples after which to evaluate a model: each quarter of the first epoch, each epoch, and the end."""
+    end = ceil(examples * epochs)
+    looks = (ceil(examples * quarters / 4) for quarters in (1, 2, 3, *range(4, 4 * ceil(epochs), 4)))
+    return (*(look for look in looks if look < end), end)
+
+
+def _planned(examples: int, plan: Plan, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:
+    """Yield batches without end, each with its learning rate."""
+    one_pass = ClientSettings(epochs=1).model_copy(update={"batch_size": plan.batch_size})
+    rows = (batch for _ in count() for batch in batches(examples, one_pass, rng))
+    return ((batch, plan.rate(step, examples)) for step, batch in enumerate(rows))

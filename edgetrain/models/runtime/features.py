@@ -1,0 +1,284 @@
+"""Provide what a program's steps take for examples: the output of its frozen layers, which is computed once, or the examples."""
+
+import hashlib
+import logging
+import math
+import os
+import shutil
+import tempfile
+import weakref
+from collections import OrderedDict
+from collections.abc import Callable, Container, Iterator, Sequence
+from contextlib import suppress
+from functools import cached_property, partial
+from itertools import islice
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.tasks import FEATURE_STEP
+from edgetrain.errors import ProgramInvalid, UsageError
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.aligned import aligned_zeros
+from edgetrain.models.runtime.interpreters import Interpreters, padded
+from edgetrain.models.runtime.loading import load
+from edgetrain.models.runtime.saved_features import SavedFeatures
+
+Rows = npt.NDArray[np.int64]
+#: Returns the input of a step for rows of n examples. Row n + i is image i, flipped horizontally.
+Seen = Callable[[Rows], Array]
+#: Replaces the most that a cache of features takes on disk.
+SIZE_VARIABLE: Final = "EDGETRAIN_FEATURES_GIB"
+
+logger = logging.getLogger(__name__)
+
+
+class SharedCache(NamedTuple):
+    """The `folder` in which processes share features, and the file of the `program` that computes them."""
+
+    folder: Path
+    program: bytes
+
+
+class _Examples(NamedTuple):
+    """Examples, the key of each row, the same keys as a set, and the rows that may still fill a batch."""
+
+    x: Array
+    keys: Sequence[bytes]
+    needed: Container[bytes]
+    spare: Iterator[int]
+
+
+class Features:
+    """A cache for the features of the latest examples: in memory while they are few, then in a temporary file without a name.
+
+    An example is known by its content, so only new ones are computed, when they are first needed. When the cache is full, those that
+    were not asked for the longest are overwritten. If those of one call do not fit, the rest is computed on each access, and
+    `take_notes` says so. Storing loses nothing, so no result depends on the cache.
+    """
+
+    def __init__(
+        self,
+        interpreters: Interpreters,
+        spec: TaskSpec,
+        most_bytes: int = limits.STORED_FEATURES_BYTES,
+        shared: SharedCache | None = None,
+    ) -> None:
+        """Use the signature `infer_features` of `interpreters`, if `spec` has features, and keep at most `most_bytes` of them.
+
+        Small and rounded features are also read from the `shared` cache, and saved there.
+
+        Raises:
+            UsageError: the variable `SIZE_VARIABLE` is not a size.
+        """
+        self._interpreters, self._spec, self._shared, self._row_bytes = interpreters, spec, shared, spec.feature_bytes
+        self._capacity = 0 if spec.features is None else min(_read_limit(most_bytes), _room()) // self._row_bytes
+        #: An example's hash -> the place of its features, in rows of the file; the oldest first.
+        self._places = OrderedDict[bytes, int]()
+        #: Hashes of examples whose features were computed and are not kept.
+        self._lost = set[bytes]()
+        #: Each note, and whether it is new.
+        self._notes: dict[str, bool] = {}
+        #: Is called before each computation, which it can prevent by raising an error.
+        self.guard: Callable[[], None] | None = None
+        self._open()
+
+    @property
+    def at_once(self) -> int:
+        """Return for how many examples the frozen layers compute features at once: a batch in each thread."""
+        return self._spec.features_batch * self._interpreters.at_once(signatures.INFER_FEATURES)
+
+    def uncached(self, x: Array) -> Array:
+        """Return the inputs of steps for examples that will not be seen again."""
+        return x if self._spec.features is None else self._computed(x, np.arange(len(x)))
+
+    def compute_views(self, images: Array) -> Array:
+        """Return the inputs of steps for new views of images."""
+        if self._spec.has_rounded_features:
+            self._note(
+                "With `views`, the backbone runs again in every step, which is slow: without, features are computed once"
+            )
+        return self.uncached(images)
+
+    def of(self, x: Array, *, mirrored: bool = False) -> Seen:
+        """Return the inputs of steps for x [examples, ...]. `mirrored`: flipped images are needed, too."""
+        if self._spec.features is None:
+            return partial(images_of, x) if mirrored else x.__getitem__
+        keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[:]]
+        keys = [*keys, *(key + b"flipped" for key in keys if mirrored)]
+        for key in keys:  # first, so that new examples do not replace these
+            self._touch(key)
+        # Rounded features take too long to compute some that may never be needed.
+        spare = () if self._spec.has_rounded_features else range(min(len(keys), self._capacity))
+        return partial(self._read, _Examples(x, keys, set(keys), iter(spare)))
+
+    def take_notes(self) -> tuple[str, ...]:
+        """Return why features are computed more than once, for the owner of the machine. Each sentence is returned only once."""
+        notes = tuple(note for note, is_new in self._notes.items() if is_new)
+        self._notes = dict.fromkeys(self._notes, False)
+        return notes
+
+    def _note(self, sentence: str) -> None:
+        if sentence not in self._notes:
+            self._notes[sentence] = True
+            logger.info(sentence)  # a function has only its log
+
+    @cached_property
+    def _saved(self) -> SavedFeatures | None:
+        """Open this program's part of the shared cache, if its features belong there.
+
+        Rounded features are identified by those of a made-up example. So programs with other heads or classes share them, and an
+        engine or a processor that rounds differently does not.
+        """
+        spec, shared = self._spec, self._shared
+        if shared is None or not (spec.has_rounded_features or self._row_bytes <= limits.SAVED_EXAMPLE_BYTES):
+            return None
+        identity = shared.program
+        if spec.has_rounded_features:
+            probe = np.frombuffer(hashlib.shake_128(b"probe").digest(spec.x.size), np.uint8).reshape(1, *spec.x.shape)
+            identity = f"{spec.x.shape} {spec.constants}".encode() + self._encode(self.uncached(probe))
+        return SavedFeatures.open(shared.folder, identity, _read_limit(limits.SAVED_FEATURES_BYTES))
+
+    def _open(self) -> None:
+        self._file = tempfile.SpooledTemporaryFile(limits.KEPT_FEATURES_BYTES)  # noqa: SIM115 (closed with this object)
+        self._close = weakref.finalize(self, self._file.close)
+
+    def _touch(self, key: bytes) -> bool:
+        """Mark an example's features as in use, and return whether they are kept."""
+        if key in self._places:
+            self._places.move_to_end(key)
+            return True
+        return self._saved is not None and self._saved.touch(key)
+
+    def _read(self, examples: _Examples, rows: Rows) -> Float32:
+        features = aligned_zeros((len(rows), self._spec.seen.size), np.float32)  # TensorFlow would copy other arrays
+        missing: dict[bytes, list[int]] = {}  # a key -> its numbers among `rows`
+        for number, row in enumerate(rows.tolist()):
+            if (body := self._find(examples.keys[row], examples.needed)) is None:
+                missing.setdefault(examples.keys[row], []).append(number)
+            elif self._spec.has_rounded_features:
+                np.multiply(
+                    np.frombuffer(body, np.int8), np.float32(FEATURE_STEP), out=features[number], dtype=np.float32
+                )
+            else:
+                features[number] = np.frombuffer(body, "<f4")
+        waiting = iter(missing.values())
+        while some := list(islice(waiting, self.at_once)):
+            for numbers, fresh in zip(some, self._fresh(examples, [rows[first] for first, *_ in some]), strict=True):
+                features[numbers] = fresh.ravel()
+        return features.reshape(len(rows), *self._spec.seen.shape)
+
+    def _find(self, key: bytes, needed: Container[bytes]) -> bytes | None:
+        """Return an example's stored features, or None."""
+        if key in self._places:
+            self._file.seek(self._places[key] * self._row_bytes)
+            return self._file.read(self._row_bytes)
+        body = None if self._saved is None else self._saved.read(key, self._row_bytes)
+        if body is not None and self._row_bytes <= limits.SAVED_EXAMPLE_BYTES:  # opening their file takes longest
+            self._store(key, body, needed)
+        return body
+
+    def _fresh(self, examples: _Examples, rows: Sequence[int]) -> Float32:
+        """Compute, store and return the features of at most `at_once` rows. Other missing rows fill the batches, which takes no longer."""
+        x, keys, needed, spare = examples
+        taken = {keys[row] for row in rows}
+        if not self._lost.isdisjoint(taken):
+            self._note(
+                f"Features are computed more than once, which is slow: each example needs {self._row_bytes:,} bytes, and the "
+                f"cache is full. Free some disk space, or raise the variable {SIZE_VARIABLE} (docs/tasks.md#the-cache)"
+            )
+        others = (row for row in spare if keys[row] not in taken and not self._touch(keys[row]))
+        batch = [*rows, *islice(others, max(0, self.at_once - len(rows)))]
+        computed = self._computed(x, np.array(batch))
+        for row, body in zip(batch, map(self._encode, computed), strict=True):
+            if self._saved is None or not self._saved.write(keys[row], body):
+                self._store(keys[row], body, needed)
+        return computed[: len(rows)]
+
+    def _encode(self, features: Array) -> bytes:
+        """Return features as they are stored. Raises `ProgramInvalid` if that would change them."""
+        if not self._spec.has_rounded_features:
+            return features.astype("<f4", copy=False).tobytes()
+        levels = features / np.float32(FEATURE_STEP)
+        with np.errstate(invalid="ignore"):
+            stored = levels.astype(np.int8)
+        if (is_wrong := stored != levels).any():
+            raise ProgramInvalid(
+                f"the frozen layers return {features[is_wrong][0]:g}: expected a multiple of {FEATURE_STEP} that fits into a byte"
+            )
+        return stored.tobytes()
+
+    def _store(self, key: bytes, body: bytes, needed: Container[bytes]) -> None:
+        """Write an example's features into the file. If it is full, they replace the oldest, unless these are `needed`."""
+        place = self._places.get(key, len(self._places))
+        if place == self._capacity:
+            oldest = next(iter(self._places), key)
+            if oldest in needed:
+                self._lost.add(key)
+                return
+            self._lost.add(oldest)
+            place = self._places.pop(oldest)
+        self._places[key] = place
+        try:
+            self._file.seek(place * self._row_bytes)
+            self._file.write(body)
+            self._file.flush()
+        except OSError:
+            self._leave_disk()
+
+    def _leave_disk(self) -> None:
+        """Give up the file, because other programs have filled its disk. From now on, only what fits into memory is kept."""
+        with suppress(OSError):  # it tries to write its buffer once more
+            self._close()
+        self._capacity = min(self._capacity, limits.KEPT_FEATURES_BYTES // self._row_bytes)
+        self._lost.update(self._places)
+        self._places.clear()
+        self._open()
+
+    def _computed(self, x: Array, rows: Rows) -> Float32:
+        """Return the features of rows."""
+        if self.guard is not None:
+            self.guard()
+        size = self._spec.features_batch
+        parts = (images_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
+        results = self._interpreters.map(
+            signatures.INFER_FEATURES, ({signatures.X: padded(one, size)} for one in parts)
+        )
+        return np.concatenate([result[signatures.FEATURES] for result in results])[: len(rows)]
+
+
+def compute_features(program: bytes, spec: TaskSpec, x: Array) -> Array:
+    """Load a training program, and return the output of its frozen layers for a few examples."""
+    return Features(load(program), spec, 0).uncached(x)
+
+
+def images_of(x: Array, rows: Rows) -> Array:
+    """Return rows of x [n, ...]. Rows from n on are the images [height, width, channels], flipped horizontally."""
+    chosen, flipped = x[rows % len(x)], rows >= len(x)
+    if flipped.any():
+        chosen[flipped] = chosen[flipped, :, ::-1]
+    return chosen
+
+
+def _read_limit(default: int) -> int:
+    """Return the bytes that `SIZE_VARIABLE` allows, or `default` if it is not set. Raises `UsageError` if it is not a size."""
+    if not (text := os.environ.get(SIZE_VARIABLE)):
+        return default
+    with suppress(ValueError):
+        if 0 <= (size := float(text) * 1024 * limits.MIB) < math.inf:
+            return int(size)
+    raise UsageError(f"{SIZE_VARIABLE} is {text!r}: expected a number of GiB, such as 32")
+
+
+def _room() -> int:
+    """Return how many bytes of features fit into a temporary file, or into memory if the machine has no folder for one."""
+    try:
+        free = shutil.disk_usage(tempfile.gettempdir()).free
+    except FileNotFoundError:
+        free = 0
+    return max(limits.KEPT_FEATURES_BYTES, int(limits.FEATURES_DISK_SHARE * free))

@@ -1,0 +1,142 @@
+"""Run a frozen model in this process, and measure it on examples."""
+
+import math
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.errors import ProgramInvalid
+from edgetrain.models.detection.centres import LOGITS
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.scoring import average_precision, precision_by_class
+from edgetrain.models.runtime.detector import Detector
+from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
+from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
+from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: Average precision also needs detections with low scores.
+MIN_SCORE: Final = 0.01
+
+
+@dataclass(frozen=True)
+class Measured:
+    """A model's metrics, those of each class or label if there are any, and a detector's detections in each image."""
+
+    metrics: dict[str, float]
+    by_class: dict[str, float]
+    found: tuple[Sequence[Detection], ...] = ()
+    #: The detector's own score threshold; `found` also has detections below it.
+    min_score: float = 0.0
+    #: Of any other model.
+    assessment: Assessment | None = None
+    #: How a version was measured on examples of another one.
+    caveats: tuple[str, ...] = ()
+
+
+def measure(
+    folder: Path,
+    spec: TaskSpec,
+    x: Array,
+    y: Array,
+    clients: Sequence[int] = (),
+    classes: Mapping[str, int | None] | None = None,
+    owners: Sequence[str] = (),
+    deadline: float = math.inf,
+) -> Measured:
+    """Measure the `model.tflite` in `folder` on examples in its task's format, by the metrics that `spec` names.
+
+    For `clients` and `owners` see `assess_answers`. If the model has other `classes` than `spec`, these are
+    its own, each with its position in `spec` or None. The task's own metrics are then left out: they are functions of other classes.
+
+    Raises:
+        ProgramInvalid: it is not a model of this task.
+        TimeoutError: examples are left at `deadline`, a time of `time.monotonic`.
+    """
+    if spec.kind == "detection":
+        detector = Detector(folder)
+        detections = [
+            detector.detect(image, min_score=MIN_SCORE)
+            for image in _yield_until(x.astype(np.uint8, copy=False), deadline)
+        ]
+        return measure_detections(spec, detections, y, detector.spec.min_score, classes)
+    answers = answers_of((folder / keys.MODEL_FILE).read_bytes(), _yield_until(x, deadline), LOGITS)
+    wanted = len(classes or spec.labels)
+    if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):
+        raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {wanted}")
+    own, counted = None, None
+    if spec.own_metrics or spec.masked:
+        program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
+        own, counted = program.measure, program.counted(x)
+    return measure_answers(spec, answers, y, clients, classes, owners=owners, own=own, counted=counted)
+
+
+def _yield_until(x: Array, deadline: float) -> Iterator[Array]:
+    for done, example in enumerate(x):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"it answered only {done:,} of {len(x):,} test examples in time")
+        yield example
+
+
+def measure_detections(
+    spec: TaskSpec,
+    detections: Sequence[Sequence[Detection]],
+    y: Array,
+    min_score: float,
+    classes: Mapping[str, int | None] | None = None,
+) -> Measured:
+    """Measure the detections in each image. See `measure`."""
+    if classes:  # objects of a further class are not labelled, so its detections are neither right nor wrong
+        places = [*classes.values()]
+        detections = [
+            tuple(replace(one, label=place) for one in found if (place := places[one.label]) is not None)
+            for found in detections
+        ]
+    by_class = precision_by_class(detections, y, spec.labels)
+    return Measured(average_precision(detections, y, spec.labels), by_class, tuple(detections), min_score)
+
+
+def measure_answers(
+    spec: TaskSpec,
+    answers: Array,
+    y: Array,
+    clients: Sequence[int] = (),
+    classes: Mapping[str, int | None] | None = None,
+    *,
+    owners: Sequence[str] = (),
+    own: Measure | None = None,
+    counted: Array | None = None,
+) -> Measured:
+    """Measure logits or predicted numbers. See `measure`, and `scores_of` for the task's `own` metrics and for `counted`."""
+    further = [name for name, place in (classes or {}).items() if place is None]
+    places = [len(spec.labels) + further.index(name) if at is None else at for name, at in (classes or {}).items()]
+    kept = slice(None) if counted is None else counted
+    is_binary = spec.kind == "classification" and len(spec.labels) == 2
+    if classes:
+        own, answers = None, move_answers(spec.kind, answers, places, len(spec.labels) + len(further))
+        if spec.kind == "classification":
+            spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
+        answers = answers[..., : len(spec.labels)]
+    metrics = scores_of(spec, reduce_to_two(answers, y) if is_binary and further else answers, y, own, counted)
+    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
+    return Measured(metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners))
+
+
+def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:
+    """Return the output of a `model.tflite` for each example: the `preferred` one if it has that, otherwise the Keras model's.
+
+    Raises:
+        ProgramInvalid: it is not a model for such examples.
+    """
+    loaded = FrozenModel(model)
+    return np.stack([loaded.run(example, loaded.output(preferred)) for example in x])

@@ -1,0 +1,135 @@
+"""Run a version's `model.tflite` under LiteRT, on one example at a time."""
+
+import ctypes
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.errors import DataInvalid, ProgramInvalid
+
+#: The output before a final softmax or sigmoid.
+LOGITS: Final = "logits"
+#: The function that the library of a LiteRT delegate has.
+DELEGATE_ENTRY: Final = "tflite_plugin_create_delegate"
+UNKNOWN_ID: Final = (
+    "an example has an id that the model's Embedding has no row for: expected ids from 0 to its input_dim - 1"
+)
+
+
+@contextmanager
+def known_causes() -> Iterator[None]:
+    """Convert LiteRT's errors that the examples cause into `DataInvalid`."""
+    try:
+        yield
+    except RuntimeError as error:
+        if "gather" not in str(error).lower():
+            raise
+        raise DataInvalid(UNKNOWN_ID) from error
+
+
+class FrozenModel:
+    """A loaded `model.tflite`, of float32 or of integers. Not thread-safe.
+
+    `shape` is that of an example, and `outputs` has the index of each output.
+    """
+
+    def __init__(
+        self, model: Path | bytes, threads: int = 1, *, in_place: bool = False, delegate: str | None = None
+    ) -> None:
+        """Load a file or its bytes. LiteRT maps a file into memory, so several models of one file share it.
+
+        With `in_place` it makes no faster copy of the weights. `delegate` is the library of a LiteRT delegate, which runs it on an
+        accelerator.
+
+        Raises:
+            ProgramInvalid: it is missing or is not a model, or the delegate cannot be loaded.
+        """
+        from ai_edge_litert.interpreter import Interpreter, OpResolverType
+
+        name = model if isinstance(model, Path) else keys.MODEL_FILE
+        if isinstance(model, Path) and not model.is_file():
+            raise ProgramInvalid(f"{model} does not exist: expected a published model")
+        source = {"model_path": str(model)} if isinstance(model, Path) else {"model_content": model}
+        kernels = OpResolverType.BUILTIN_WITHOUT_DEFAULT_DELEGATES if in_place else OpResolverType.AUTO
+        delegates = None if delegate is None else [_loaded_delegate(delegate)]
+        try:
+            self.interpreter: Any = Interpreter(
+                **source, num_threads=threads, experimental_op_resolver_type=kernels, experimental_delegates=delegates
+            )
+            self.interpreter.allocate_tensors()
+        except (ValueError, RuntimeError) as error:
+            raise ProgramInvalid(f"{name} is not a model that LiteRT can load: {error}") from error
+        wanted = self.interpreter.get_input_details()[0]
+        self._input = wanted
+        self.shape = tuple(int(side) for side in wanted["shape"][1:])
+        self.outputs: dict[str, int] = {one["name"]: one["index"] for one in self.interpreter.get_output_details()}
+        self._levels = {one["name"]: one["quantization"] for one in self.interpreter.get_output_details()}
+
+    def output(self, preferred: str | None = None) -> str:
+        """Return the name of the `preferred` output if the model has it, otherwise that of the Keras model's."""
+        return preferred if preferred in self.outputs else min(self.outputs, key=lambda name: name == LOGITS)
+
+    def largest_tensor(self) -> int:
+        """Return the bytes of the largest weight or intermediate result. A small file can have large results."""
+        tensors = self.interpreter.get_tensor_details()
+        return max(int(np.prod(one["shape"], dtype=np.int64) * np.dtype(one["dtype"]).itemsize) for one in tensors)
+
+    def count_widened_weights(self) -> int:
+        """Return how many weights the file has in int8, although the model computes in float32."""
+        if self._input["dtype"] != np.float32:
+            return 0
+        return sum(
+            int(np.prod(one["shape"])) for one in self.interpreter.get_tensor_details() if one["dtype"] == np.int8
+        )
+
+    def run(self, example: Array, output: str) -> Array:
+        """Return an output for one example.
+
+        Raises:
+            DataInvalid: the example has an id that an embedding lacks.
+            ProgramInvalid: it is not a model for such examples.
+        """
+        try:
+            self.interpreter.set_tensor(self._input["index"], self.encoded(example).reshape(1, *self.shape))
+            with known_causes():
+                self.interpreter.invoke()
+        except (ValueError, RuntimeError) as error:
+            raise ProgramInvalid(f"{keys.MODEL_FILE} is not a model of this task: {error}") from error
+        return self.read(output)
+
+    def encoded(self, values: Array) -> Array:
+        """Return numbers in the type of the model's input: for a quantised one, their nearest levels."""
+        (scale, zero), kind = self._input["quantization"], self._input["dtype"]
+        if not scale:
+            return values.astype(np.float32, copy=False)
+        levels: Array = np.clip(np.rint(values / scale) + zero, np.iinfo(kind).min, np.iinfo(kind).max).astype(kind)
+        return levels
+
+    def read(self, output: str, *, lowest: float | None = None) -> Array:
+        """Return an output of the last run. Integers become the numbers that they stand for, and their lowest level `lowest`, if given."""
+        answer: Array = self.interpreter.get_tensor(self.outputs[output])[0]
+        scale, zero = self._levels[output]
+        if not scale:
+            return answer
+        numbers: Array = (answer.astype(np.float32) - zero) * np.float32(scale)
+        if lowest is not None:
+            numbers[answer == np.iinfo(answer.dtype).min] = lowest
+        return numbers
+
+
+def _loaded_delegate(library: str) -> Any:
+    from ai_edge_litert.interpreter import load_delegate
+
+    try:
+        ctypes.CDLL(library)[DELEGATE_ENTRY]  # after such a failure, LiteRT would print a traceback
+        return load_delegate(library)
+    except (OSError, AttributeError, ValueError) as error:
+        raise ProgramInvalid(
+            f"the delegate {library} cannot be loaded ({str(error).strip()}): expected the library of a LiteRT delegate, and its "
+            "accelerator connected"
+        ) from error

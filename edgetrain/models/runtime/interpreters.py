@@ -1,0 +1,108 @@
+"""Run a program's signatures for several batches at once, each in an interpreter with one thread.
+
+LiteRT's own threads are not used: the order of some sums depends on their number, and they spin while they wait.
+"""
+
+import math
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
+from itertools import islice
+from typing import Any, Final, TypeVar
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.memory import usable_memory, used_memory
+from edgetrain.models.runtime.frozen_model import known_causes
+
+Result = TypeVar("Result")
+#: Shorter calls gain less from a thread than it takes to start one.
+SHORT_SECONDS: Final = 0.001
+#: A signature runs in one thread until it has taken this long, because its first calls say little about the others.
+TRIAL_SECONDS: Final = 0.02
+#: Further interpreters may raise the process's memory to this fraction of what it may use.
+MEMORY_SHARE: Final = 0.75
+
+
+@dataclass
+class _Calls:
+    """What a signature's calls have shown."""
+
+    seconds: float = 0.0
+    shortest: float = math.inf
+    #: How many interpreters fit into the memory; 0 before the first call.
+    fitting: int = 0
+
+
+class Interpreters:
+    """At most `threads` interpreters of one program. All but the `first` are loaded when they are needed. No thread outlives a call."""
+
+    def __init__(self, load: Callable[[], Any], threads: int = 1, *, size: int = 0) -> None:
+        """`load` returns a new interpreter. `size` is the program's bytes, whose constants each interpreter copies."""
+        self.first, self.threads, self._load, self._size = load(), threads, load, size
+        self._loaded = [self.first]
+        self._calls = defaultdict[str, _Calls](_Calls)
+
+    def __getitem__(self, number: int) -> Any:
+        while len(self._loaded) <= number:
+            self._loaded.append(self._load())
+        return self._loaded[number]
+
+    def use_threads(self, threads: int) -> None:
+        """Change the number of threads, and drop the interpreters that are then too many."""
+        self.threads = threads
+        del self._loaded[threads:]
+
+    def at_once(self, signature: str) -> int:
+        """Return how many calls of a signature should run at once now. It depends on times, so no result may depend on it."""
+        calls = self._calls[signature]
+        is_worth_it = calls.seconds >= TRIAL_SECONDS and calls.shortest >= SHORT_SECONDS
+        return max(1, min(self.threads, calls.fitting)) if is_worth_it else 1
+
+    def map(self, signature: str, arguments: Iterable[dict[str, Array]]) -> Iterator[dict[str, Array]]:
+        """Yield a signature's results for each of the arguments, in their order.
+
+        Raises:
+            DataInvalid: see `known_causes`.
+        """
+        waiting = iter(arguments)
+        while some := list(islice(waiting, self.at_once(signature))):
+            yield from self.run(signature, [partial(_call, self[i], signature, one) for i, one in enumerate(some)])
+
+    def run(self, signature: str, calls: Sequence[Callable[[], Result]]) -> list[Result]:
+        """Return the results of calls of a signature, which run at once: each has to use another interpreter. Raises as `map` does."""
+        with known_causes():
+            if len(calls) == 1:
+                return [self._measured(self._calls[signature], calls[0])]
+            with ThreadPoolExecutor(len(calls) - 1, thread_name_prefix=signature) as pool:
+                others = [pool.submit(call) for call in calls[1:]]
+                return [self._measured(self._calls[signature], calls[0]), *(other.result() for other in others)]
+
+    def _measured(self, calls: _Calls, call: Callable[[], Result]) -> Result:
+        before, began = 0 if calls.fitting else used_memory(), time.thread_time()
+        result = call()
+        seconds = time.thread_time() - began
+        calls.seconds, calls.shortest = calls.seconds + seconds, min(calls.shortest, seconds)
+        if not calls.fitting:
+            used = used_memory()
+            each = max(0, used - before) + self._size + 1
+            calls.fitting = 1 + max(0, int(MEMORY_SHARE * usable_memory()) - used) // each
+        return result
+
+
+def padded(examples: Array, size: int) -> npt.NDArray[np.float32]:
+    """Return a batch of this size: the examples, followed by zeros."""
+    batch = np.zeros((size, *examples.shape[1:]), np.float32)
+    batch[: len(examples)] = examples
+    return batch
+
+
+def _call(interpreter: Any, signature: str, arguments: dict[str, Array]) -> dict[str, Array]:
+    """Call a signature. Its runner ends with the call, because one that stays alive prevents LiteRT from running in place."""
+    results: dict[str, Array] = interpreter.get_signature_runner(signature)(**arguments)
+    return results

@@ -1,0 +1,142 @@
+"""Run a task's learner on a client's examples, and measure a model that is no network (docs/adr/0074)."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Final, NoReturn
+from weakref import WeakKeyDictionary
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, StandaloneLearner, Step
+from edgetrain.federated.learners.registry import create_learner
+from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.models.runtime.features import Seen
+from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.native.trees import NativeKernels
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+
+def load_learner(spec: TaskSpec) -> Learner:
+    """Return a task's learner, for work on examples. For the errors see `create_learner`."""
+    learner = create_learner(spec)
+    if isinstance(learner, TreesLearner):
+        learner.kernels = NativeKernels
+    return learner
+
+
+def rank_columns(spec: TaskSpec, model: Model) -> dict[str, float]:
+    """Return the columns' shares of a forest's gain, the largest first; nothing for another model."""
+    if not spec.is_standalone or not isinstance(learner := create_learner(spec), TreesLearner):
+        return {}
+    return dict(sorted(learner.sum_gains(model).items(), key=lambda entry: -entry[1]))
+
+
+class StandaloneProgram(TrainingProgram):
+    """The program of a model that is no network. Its learner infers, so it loads no file, and has no engine."""
+
+    def __init__(self, spec: TaskSpec) -> None:
+        learner = load_learner(spec)
+        if not isinstance(learner, StandaloneLearner):
+            raise ProgramInvalid(f"the learner of task {spec.task!r} needs a network")
+        self.spec, self.learner = spec, learner
+        self.classes, self._check_labels = len(spec.labels), CHECKS[spec.kind]
+
+    @property
+    def threads(self) -> int:
+        """Return 1."""
+        return 1
+
+    def use_threads(self, threads: int) -> None:
+        """Keep its one thread."""
+
+    @contextmanager
+    def guard_features(self, guard: Callable[[], None]) -> Iterator[None]:
+        """Never call `guard`: there are no frozen layers."""
+        del guard
+        yield
+
+    def features_of(self, x: Array) -> Seen:
+        """Return the examples themselves."""
+        return x.__getitem__
+
+    def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
+        """See `StandaloneLearner.infer`."""
+        self._check_x(x)
+        return self.learner.infer(weights, x.astype(np.float32, copy=False))
+
+    def _refuse_gradients(self, *_arguments: Any, **_options: Any) -> NoReturn:
+        raise ProgramInvalid(f"the model of task {self.spec.task!r} is computed from sums: expected a network")
+
+    train_on = optimizer_for = loss = _refuse_gradients
+
+
+class CachingLearner:
+    """A learner with its batches' caches. When they are full, further batches get none: each round would evict all in turn."""
+
+    def __init__(self, spec: TaskSpec) -> None:
+        self.learner = load_learner(spec)
+        self._caches: dict[tuple[str, int], dict[str, Array]] = {}
+        self._bytes = 0
+
+    def take_cache(self, data_id: str, first_row: int) -> dict[str, Array]:
+        """Remove and return a batch's cache, which is empty at first."""
+        cache = self._caches.pop((data_id, first_row), {})
+        self._bytes -= sum(array.nbytes for array in cache.values())
+        return cache
+
+    def keep_cache(self, data_id: str, first_row: int, cache: dict[str, Array]) -> None:
+        """Store a batch's cache, if its data have an id and there is room."""
+        size = sum(array.nbytes for array in cache.values())
+        if data_id and size and self._bytes + size <= limits.LEARNER_CACHE_BYTES:
+            self._caches[data_id, first_row] = cache
+            self._bytes += size
+
+
+_OF_PROGRAMS: Final = WeakKeyDictionary[TrainingProgram, CachingLearner]()
+
+
+def sum_examples(
+    program: TrainingProgram,
+    model: Model,
+    x: Array,
+    y: Mapping[str, Array],
+    step: Step,
+    *,
+    data_id: str = "",
+    held: CachingLearner | None = None,
+    is_late: Callable[[], bool] = lambda: False,
+) -> BatchSums | None:
+    """Return the sums of all examples, or None as soon as it `is_late`. With `data_id`, their checksum, the learner gets a cache.
+
+    The cache lasts as long as `held`, or without it as long as the program.
+
+    Raises:
+        DataInvalid: the examples or the model do not match the program.
+    """
+    if held is None and program not in _OF_PROGRAMS:
+        _OF_PROGRAMS[program] = CachingLearner(program.spec)
+    held, spec = held or _OF_PROGRAMS[program], program.spec
+    labels, weights = program.weigh_labels(x, y)
+    seen, size = program.features_of(x), max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
+    total, losses = np.zeros(held.learner.sums, np.int64), []
+    for first in range(0, len(x), size):
+        rows = slice(first, min(first + size, len(x)))
+        inputs = x[rows] if spec.features is None else seen(np.arange(first, rows.stop))
+        batch = Batch(
+            inputs.astype(np.float32, copy=False),
+            labels[rows],
+            None if weights is None else weights[rows],
+            held.take_cache(data_id, first),
+        )
+        sums, loss = held.learner.compute_sums(model, batch, step)
+        held.keep_cache(data_id, first, batch.cache)
+        if is_late():
+            return None
+        total += sums
+        losses.append(np.nan if loss is None else loss * len(inputs))
+    mean = float(sum(losses)) / len(x)
+    return BatchSums(total, mean if np.isfinite(mean) else None)

@@ -1,0 +1,197 @@
+"""Run a program's steps in LiteRT."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from itertools import islice
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.models.detection.centres import LOSSES as OF_DETECTORS
+from edgetrain.models.detection.centres import with_zero_padding
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.frozen_model import known_causes
+from edgetrain.models.runtime.interpreters import Interpreters, padded
+from edgetrain.models.runtime.private_steps import NoisyGradients
+from edgetrain.models.runtime.steps import Batch, Part, Rule
+
+#: For each weight, the functions that return a view of it and of its gradient.
+Pairs = Sequence[tuple[Callable[[], Array], Callable[[], Array]]]
+
+
+class _Gradients:
+    """The signature `gradients` of one interpreter, which runs in place. For its methods see `Engine`."""
+
+    def __init__(self, interpreter: Any, spec: TaskSpec) -> None:
+        self._interpreter, self._spec = interpreter, spec
+        # A runner that stays alive prevents LiteRT from running in place.
+        runner = interpreter.get_signature_runner(signatures.GRADIENTS)
+        details = {**runner.get_input_details(), **runner.get_output_details()}
+        del runner
+        try:
+            interpreter.allocate_tensors()
+        except RuntimeError as error:
+            raise ProgramInvalid(f"LiteRT cannot run the program: {error}") from error
+        self._learning_rate = details[signatures.LEARNING_RATE]["index"]
+        #: Functions that return a view of a tensor in LiteRT's memory.
+        self._view: dict[str, Callable[[], Array]] = {
+            name: interpreter.tensor(detail["index"]) for name, detail in details.items()
+        }
+        self.pairs = [
+            (self._view[signatures.weight(i)], self._view[signatures.gradient(i)]) for i in range(len(spec.weights))
+        ]
+
+    def fill(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> None:
+        """Write the arguments other than the weights. A batch smaller than the program's is masked."""
+        self._fill(signatures.X, x)
+        for name, values in y.items():
+            self._fill(name, with_zero_padding(values) if name == "y" and self._spec.loss in OF_DETECTORS else values)
+        self._fill(signatures.MASK, np.ones(len(x), np.float32))
+        if self._spec.noise:
+            draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())
+        self._interpreter.set_tensor(self._learning_rate, np.float32(learning_rate))
+
+    def run(self) -> float:
+        """Compute the gradients, and return the loss."""
+        self._interpreter.invoke()
+        return float(self._view[signatures.LOSS]())
+
+    def _fill(self, name: str, rows: Array) -> None:
+        """Write the rows of an argument, followed by zeros: a NaN left from an earlier batch would pass the mask."""
+        view = self._view[name]()
+        view[: len(rows)] = rows
+        view[len(rows) :] = 0
+
+
+class LiteRTEngine:
+    """See `edgetrain.models.runtime.engines.Engine`. Threads share the calls of the program, so a step of one call uses one thread."""
+
+    name: Final = "litert"
+
+    def __init__(self, interpreters: Interpreters, spec: TaskSpec, infer_batch: int, answer: tuple[int, ...]) -> None:
+        """Use interpreters whose signatures match `spec`.
+
+        Raises:
+            ProgramInvalid: LiteRT cannot run the program.
+        """
+        self._interpreters, self._spec = interpreters, spec
+        self._infer_batch, self._answer, self._rule = infer_batch, answer, Rule()
+        #: The first holds the engine's weights.
+        self._signatures = [_Gradients(interpreters.first, spec)]
+        self._pairs = self._signatures[0].pairs
+
+    def weight(self, place: int) -> Float32:
+        """See `Engine`."""
+        return self._pairs[place][0]()
+
+    def set_weights(self, weights: Sequence[Float32]) -> None:
+        """See `Engine`."""
+        for place, array in enumerate(weights):
+            self.weight(place)[...] = array
+
+    def copied_weights(self) -> list[Float32]:
+        """See `Engine`."""
+        return [self.weight(place).copy() for place in range(len(self._pairs))]
+
+    def gradient(self, place: int) -> Float32:
+        """See `Engine`."""
+        return self._pairs[place][1]()
+
+    def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        first = self._signatures[0]
+        first.fill(x, y, learning_rate, draws)
+        with known_causes():
+            return first.run()
+
+    def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
+        """See `Engine`. A program has no signature for the loss alone."""
+        return self.gradients(x, y, 0.0, draws)
+
+    def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
+        """See `Engine`."""
+        return (loss for _, loss, _ in self._each(parts, lambda _: 0.0, draws))
+
+    @contextmanager
+    def following(self, rule: Rule) -> Iterator[None]:
+        """See `Engine`."""
+        self._rule = rule
+        try:
+            yield
+        finally:
+            self._rule = Rule()
+
+    def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        rule, spec = self._rule, self._spec
+        if batch.size <= spec.program_batch and rule.is_plain:
+            loss = self.gradients(*batch.part(slice(None)), learning_rate, draws)
+            for weight, gradient in self._pairs:
+                w = weight()
+                np.subtract(w, gradient(), out=w)
+                del w
+            return loss
+        loss, sums = 0.0, [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
+        parts, rate = batch.parts(spec.program_batch), rule.scale(learning_rate)
+        for count, own, pairs in self._each(parts, lambda count: rate * (count / batch.size), draws):
+            share = count / batch.size
+            loss += share * own
+            for total, tensor, (_, gradient) in zip(sums, spec.weights, pairs, strict=True):
+                np.add(
+                    total, np.float32(share) * gradient() if tensor.name in spec.statistics else gradient(), out=total
+                )
+        rule.apply(self.weight, sums, learning_rate)
+        return loss
+
+    def private_step(
+        self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
+    ) -> None:
+        """See `Engine`. Each example gets a call of its own."""
+        computed = self._each(batch.parts(1), lambda _: 1.0, draws)
+
+        def compute(_place: int, into: Sequence[Float64]) -> None:
+            for view, (_, gradient) in zip(into, next(computed)[-1], strict=True):
+                view[...] = gradient()
+
+        self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
+
+    def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
+        """See `Engine`."""
+        arrays = {signatures.weight(i): array for i, array in enumerate(weights)}
+        size, answers = self._infer_batch, np.empty((len(x), *self._answer), np.float32)
+        begins = range(0, len(x), size)
+        arguments = ({signatures.X: padded(x[begin : begin + size], size), **arrays} for begin in begins)
+        for begin, results in zip(begins, self._interpreters.map(signatures.INFER, arguments), strict=True):
+            answers[begin : begin + size] = results[signatures.LOGITS][: len(x) - begin]
+        return answers
+
+    def _each(
+        self, parts: Iterable[Part], rate_of: Callable[[int], float], draws: np.random.Generator
+    ) -> Iterator[tuple[int, float, Pairs]]:
+        """Yield each part's number of examples, loss and gradients, which are valid until the next. The weights must not change meanwhile.
+
+        `rate_of` returns the learning rate for a number of examples. Parts are taken, and their numbers drawn, one after the other.
+        """
+        waiting, with_weights = iter(parts), 1
+        while True:
+            counts = []
+            for number, (x, y) in enumerate(islice(waiting, self._interpreters.at_once(signatures.GRADIENTS))):
+                if number == with_weights:
+                    self._share_weights(number)
+                    with_weights += 1
+                self._signatures[number].fill(x, y, rate_of(len(x)), draws)
+                counts.append(len(x))
+            if not (used := self._signatures[: len(counts)]):
+                return
+            losses = self._interpreters.run(signatures.GRADIENTS, [one.run for one in used])
+            yield from zip(counts, losses, (one.pairs for one in used), strict=True)
+
+    def _share_weights(self, number: int) -> None:
+        """Copy the weights into another interpreter."""
+        if number == len(self._signatures):
+            self._signatures.append(_Gradients(self._interpreters[number], self._spec))
+        for (theirs, _), (ours, _) in zip(self._signatures[number].pairs, self._pairs, strict=True):
+            theirs()[...] = ours()

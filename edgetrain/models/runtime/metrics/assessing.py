@@ -1,0 +1,272 @@
+"""Make a model's `Assessment` from its answers for test examples, or from the counts and sums that clients share."""
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.client_results import average_by_client, rank_clients
+from edgetrain.common.jackknife import Z, compute_client_interval
+from edgetrain.contracts import SHORT_METRICS, Kind, TaskSpec
+from edgetrain.contracts.assessment import (
+    MAX_CONFUSED_CLASSES,
+    Assessment,
+    ClassCounts,
+    ClientResult,
+    NumberErrors,
+    PlottedAnswers,
+    WorstExample,
+)
+from edgetrain.contracts.metrics import ACCURACIES, main_metric
+from edgetrain.models.runtime.metrics.task_metrics import answers_of
+
+Interval = tuple[float, float]
+#: With fewer test examples, chance can explain that a class is never given.
+MIN_MISSED_EXAMPLES: Final = 3
+WORST_EXAMPLES: Final = 12
+MAX_PLOTTED_NUMBERS: Final = 3
+MAX_PLOTTED_ANSWERS: Final = 400
+MAE, RMSE = "mean_absolute_error", "root_mean_squared_error"
+
+
+def assess_metrics(
+    spec: TaskSpec, metrics: Mapping[str, float], examples: int, clients: Sequence[int] = ()
+) -> Assessment:
+    """Return the assessment of a model of which only the metrics are known, and on how many examples they were measured.
+
+    If these are whole `clients`, the metrics alone give no interval.
+    """
+    metric = main_metric(name for name in spec.metrics if name in metrics)
+    is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
+    has_interval = is_accuracy and examples and not clients and 0 <= metrics[metric] <= 1
+    intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}
+    has_images = spec.kind == "classification" and spec.trainer is None and spec.x.shape[2:] == (3,)
+    image_model = spec.model if has_images else None
+    return Assessment(metric=metric, examples=examples, intervals=intervals, image_model=image_model)
+
+
+def assess_answers(
+    spec: TaskSpec,
+    metrics: Mapping[str, float],
+    labels: Array,
+    answers: Array,
+    counted: Array | None = None,
+    clients: Sequence[int] = (),
+    owners: Sequence[str] = (),
+) -> Assessment:
+    """Return the assessment for test examples with these labels and logits or numbers. `counted` says which labels are not padding.
+
+    `clients` has the client of each example, if whole clients are tested. Their intervals are never narrower than those over examples.
+    `owners` has the name of each example's client, for the results by client.
+    """
+    found, count = _assess_examples(spec, metrics, labels, answers, counted), len({*clients})
+    if owners:
+        by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners))
+        found = found.model_copy(update={"by_client": by_client})
+    if not count:
+        return found
+    kept, intervals = slice(None) if counted is None else counted, {}
+    groups = np.repeat(clients, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
+    for name, score in _make_scorers(spec.kind, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
+        ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
+        low, high = found.intervals.get(name, ends)
+        intervals[name] = min(low, ends[0]), max(high, ends[1])
+    return found.model_copy(update={"clients": count, "intervals": intervals})
+
+
+def score_clients(
+    kind: Kind, labels: Array, answers: Array, counted: Array | None, owners: Sequence[str]
+) -> tuple[str, list[ClientResult]]:
+    """Return the name of the accuracy or, for numbers, of the mean absolute error, and each client's value of it."""
+
+    def add_up(rows: Array) -> Array:
+        steps = rows.reshape(len(owners), -1)
+        return np.asarray(steps.sum(1, where=True if counted is None else counted.reshape(steps.shape)))
+
+    counts = add_up(np.ones(answers.shape[:-1], np.bool_))
+    if kind == "regression":
+        errors = answers.astype(np.float64) - labels.reshape(answers.shape)
+        signed = add_up(errors) if answers.shape[-1] == 1 else None
+        return MAE, average_by_client(owners, add_up(np.abs(errors).mean(-1)), counts, signed)
+    answered = answers_of(kind, labels, answers)
+    given, raw = answered.given, answered.raw
+    right = ((raw > 0) == given.round()).mean(1) if kind == "multilabel" else given == raw.argmax(1)
+    return "accuracy", average_by_client(owners, add_up(right), counts)
+
+
+def _make_scorers(kind: Kind, labels: Array, answers: Array) -> dict[str, Callable[[Array], float]]:
+    """Return the functions that compute the usual metrics on a mask of the rows."""
+    if kind == "regression":
+        errors = (answers.astype(np.float64) - labels.reshape(answers.shape)).reshape(-1, answers.shape[-1])
+        sizes, squares = np.abs(errors).mean(1), (errors**2).mean(1)
+        return {MAE: lambda rows: sizes[rows].mean(), RMSE: lambda rows: math.sqrt(squares[rows].mean())}
+    answered = answers_of(kind, labels, answers)
+    if kind == "multilabel":
+        shares = ((answered.raw > 0) == answered.given.round()).mean(1)
+        return {"accuracy": lambda rows: shares[rows].mean()}
+    truth = answered.given.astype(np.int64)
+    is_right = truth == answered.raw.argmax(1)
+
+    def balance(rows: Array) -> float:
+        right, true = np.bincount(truth[rows], is_right[rows]), np.bincount(truth[rows])
+        return float(np.mean(right[true > 0] / true[true > 0]))
+
+    return {"accuracy": lambda rows: is_right[rows].mean(), "balanced_accuracy": balance}
+
+
+def _assess_examples(
+    spec: TaskSpec, metrics: Mapping[str, float], labels: Array, answers: Array, counted: Array | None
+) -> Assessment:
+    known, kept = assess_metrics(spec, metrics, len(labels)), slice(None) if counted is None else counted
+    labels, answers = labels[kept], answers[kept]
+    is_one_row_each = counted is None and not spec.steps and answers.ndim == 2  # examples, labels
+    if spec.kind == "regression":
+        width = answers.shape[-1]
+        truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))
+        return _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
+    answered = answers_of(spec.kind, labels, answers)
+    names = _name_columns(spec, answered.raw.shape[1])
+    if spec.kind == "multilabel":
+        return assess_counts(known, spec.kind, names, answered.counts, len(answered.raw))
+    truth, chosen = answered.given.astype(np.int64), answered.raw.argmax(1)
+    counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
+    found: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
+    if is_one_row_each:
+        own, wrong = answered.log_chances[np.arange(len(truth)), truth], np.flatnonzero(truth != chosen)
+        found["worst"] = tuple(
+            WorstExample(row=row, truth=names[truth[row]], answer=names[chosen[row]])
+            for row in wrong[np.argsort(own[wrong], kind="stable")][:WORST_EXAMPLES].tolist()
+        )
+    return assess_counts(known, spec.kind, names, counts, len(truth)).model_copy(update=found)
+
+
+def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: Array, rows: int) -> Assessment:
+    """Add what follows from each label's right answers, examples and answers, [3, labels], in `rows` examples or steps."""
+    right, true, chosen = np.maximum(counts, 0)  # clients report their counts, which may contradict one another
+    right = np.minimum(right, np.minimum(true, chosen))
+    classes = {
+        names[at]: ClassCounts(examples=int(true[at]), answers=int(chosen[at]), right=int(right[at]))
+        for at in sorted(
+            np.flatnonzero(true + chosen).tolist(), key=lambda at: (not true[at], right[at] / max(true[at], 1))
+        )
+    }
+    never = tuple(name for name, one in classes.items() if one.examples >= MIN_MISSED_EXAMPLES and not one.answers)
+    found: dict[str, Any] = {"classes": classes, "never_given": never}
+    if kind == "multilabel":
+        wrong, wrong_if_constant = (true + chosen - 2 * right).sum(), np.minimum(true, rows - true).sum()
+        scores, baseline = ({"accuracy": float(1 - one / rows / len(names))} for one in (wrong, wrong_if_constant))
+        return known.model_copy(update={**found, "scores": scores, "baseline": baseline})
+    if not true.any():
+        return known
+    # The steps of one example depend on each other, so they count as one for the intervals.
+    recalls, sizes = right[true > 0] / true[true > 0], true[true > 0] * min(1, known.examples / rows)
+    accuracy = float(right.sum() / true.sum())
+    intervals = {
+        "accuracy": compute_wilson_interval(accuracy, sizes.sum()),
+        "balanced_accuracy": _combine_intervals(recalls, sizes),
+    }
+    found["scores"] = {"accuracy": accuracy, "balanced_accuracy": float(recalls.mean())}
+    found["baseline"] = {"accuracy": float(true.max() / true.sum()), "balanced_accuracy": 1 / len(recalls)}
+    return known.model_copy(update={**found, "constant": names[true.argmax()], "intervals": intervals})
+
+
+def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Assessment:
+    """Add what follows from the errors of each predicted number."""
+    squares, variances = (
+        np.array([getattr(one, name) for one in numbers.values()]) ** 2 for name in ("rmse", "deviation")
+    )
+    scores, baseline = {RMSE: math.sqrt(squares.mean())}, {RMSE: math.sqrt(variances.mean())}
+    if variances.all():
+        scores["r2_score"], baseline["r2_score"] = float(np.mean(1 - squares / variances)), 0.0
+    ranked = sorted(numbers.items(), key=lambda item: -item[1].rmse / (item[1].deviation or math.inf))
+    return known.model_copy(update={"scores": scores, "baseline": baseline, "numbers": dict(ranked)})
+
+
+def compute_wilson_interval(share: float, examples: float) -> Interval:
+    """Return the 95 % confidence interval of a share of so many examples (E. B. Wilson, 1927)."""
+    pull = Z**2 / examples
+    centre, half = share + pull / 2, math.sqrt(pull * (share * (1 - share) + pull / 4))
+    return float(max(0, (centre - half) / (1 + pull))), float(min(1, (centre + half) / (1 + pull)))
+
+
+def _combine_intervals(shares: Array, examples: Array) -> Interval:
+    """Return the interval of the mean of independent shares, from their own (G. Y. Zou, A. Donner, 2008)."""
+    lows, highs = np.transpose([compute_wilson_interval(*one) for one in zip(shares, examples, strict=True)])
+    below, above = (float(np.linalg.norm(ends - shares)) / len(shares) for ends in (lows, highs))
+    return float(shares.mean()) - below, float(shares.mean()) + above
+
+
+def _assess_numbers(
+    known: Assessment, names: Sequence[str], truth: Array, predicted: Array, *, with_worst: bool
+) -> Assessment:
+    errors = predicted - truth
+    numbers = {
+        name: NumberErrors(
+            mean=float(true.mean()),
+            deviation=float(true.std()),
+            rmse=math.sqrt(np.mean(own**2)),
+            bias=float(own.mean()),
+            mae=float(np.abs(own).mean()),
+            p90=float(np.quantile(np.abs(own), 0.9)),
+        )
+        for name, true, own in zip(names, truth.T, errors.T, strict=True)
+    }
+    found, sizes = assess_errors(known, numbers), np.abs(errors).mean(1)
+    low, high = _estimate_mean(np.mean(errors**2, 1), known.examples)
+    intervals = {MAE: _estimate_mean(sizes, known.examples), RMSE: (math.sqrt(low), math.sqrt(high))}
+    worst = (
+        WorstExample(row=row, truth=_format_numbers(truth[row]), answer=_format_numbers(predicted[row]))
+        for row in np.argsort(-sizes, kind="stable")[: WORST_EXAMPLES * with_worst].tolist()
+    )
+    return found.model_copy(
+        update={
+            "scores": {MAE: float(sizes.mean()), **found.scores},
+            # The best constant for absolute errors is the median.
+            "baseline": {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), **found.baseline},
+            "intervals": intervals if known.examples > 1 else {},
+            "worst": tuple(worst),
+            "plotted": {
+                name: _sample_answers(truth[:, names.index(name)], predicted[:, names.index(name)])
+                for name in [*found.numbers][:MAX_PLOTTED_NUMBERS]
+            },
+        }
+    )
+
+
+def _sample_answers(truth: Array, predicted: Array) -> PlottedAnswers:
+    """Return examples at equal distances in the order of their true values, from the smallest to the largest."""
+    ranks = np.linspace(0, len(truth) - 1, min(len(truth), MAX_PLOTTED_ANSWERS)).round().astype(np.int64)
+    rows = np.argsort(truth, kind="stable")[ranks]
+    truths, answers = (tuple(float(f"{value:.7g}") for value in one[rows]) for one in (truth, predicted))
+    return PlottedAnswers(truths=truths, answers=answers)
+
+
+def _estimate_mean(values: Array, examples: int) -> Interval:
+    """Return the 95 % confidence interval of the mean of values that are not negative, by the normal distribution."""
+    half = Z * float(values.std()) / math.sqrt(max(examples - 1, 1))
+    return max(0.0, float(values.mean()) - half), float(values.mean()) + half
+
+
+def _count_confusion(names: Sequence[str], truth: Array, chosen: Array, counts: Array) -> dict[str, dict[str, int]]:
+    if np.count_nonzero(counts.any(0)) > MAX_CONFUSED_CLASSES:
+        return {}
+    confusion: dict[str, dict[str, int]] = {}
+    for cell, count in zip(*np.unique(truth * len(names) + chosen, return_counts=True), strict=True):
+        confusion.setdefault(names[cell // len(names)], {})[names[cell % len(names)]] = int(count)
+    return confusion
+
+
+def _name_columns(spec: TaskSpec, width: int) -> Sequence[str]:
+    """Return the task's labels, or numbers if a trainer's answers have other ones."""
+    return spec.labels if len(spec.labels) == width else [*map(str, range(width))]
+
+
+def _format_numbers(values: Array) -> str:
+    """List the first numbers. Large ones, such as prices, get the seven digits of a float32, and no exponent."""
+    rounded = (float(f"{value:.{6 if abs(value) < 1e6 else 7}g}") for value in values[:5])
+    text = ", ".join(f"{value:.12g}" for value in rounded)
+    if len(values) > 5:
+        text += ", ..."
+    return text

@@ -1,0 +1,284 @@
+"""Metrics for classes, and for several labels per example."""
+
+import math
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property, partial
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float64
+
+Flags = npt.NDArray[np.bool_]
+Counts = npt.NDArray[np.int64]
+#: Keras's default in `top_k_categorical_accuracy`.
+TOP: Final = 5
+EPSILON: Final = 1e-7
+
+
+@dataclass(frozen=True)
+class Answers:
+    """Labels, and the logits that a model returned for them, [examples, labels].
+
+    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies and 0 for the others. With
+    `only_defined`, a metric that would divide by 0 is NaN.
+    """
+
+    given: npt.NDArray[Any]
+    raw: npt.NDArray[Any]
+    only_defined: bool = False
+
+    @property
+    def is_exclusive(self) -> bool:
+        """Return whether each example has exactly one class."""
+        return self.given.ndim == 1
+
+    @cached_property
+    def truth(self) -> Flags:
+        """Return which labels each example has."""
+        return np.asarray(self.given[:, None] == np.arange(self.raw.shape[1]) if self.is_exclusive else self.given > 0)
+
+    @cached_property
+    def logits(self) -> Float64:
+        """Return the logits in float64, for precise sums."""
+        return self.raw.astype(np.float64)
+
+    @cached_property
+    def log_chances(self) -> Float64:
+        """Return the logarithms of the probabilities."""
+        if self.is_exclusive:
+            return self.logits - np.logaddexp.reduce(self.logits, axis=1, keepdims=True)
+        return -np.logaddexp(0, -self.logits)
+
+    @cached_property
+    def chosen(self) -> Flags:
+        """Return the predictions: the most likely class, or each label with a probability above one half."""
+        if self.is_exclusive:
+            return np.asarray(self.raw.argmax(1)[:, None] == np.arange(self.raw.shape[1]))
+        return self.raw > 0
+
+    @property
+    def counted(self) -> slice:
+        """Return the labels that count for precision, recall, F1 and AUC: of two classes only the second."""
+        return slice(1 if self.is_exclusive and self.raw.shape[1] == 2 else 0, None)
+
+    @property
+    def foreground(self) -> slice:
+        """Return the labels that count for Dice and IoU: of classes all but the first, which is the background."""
+        return slice(int(self.is_exclusive), None)
+
+    @property
+    def counts(self) -> Counts:
+        """Return for each label its correct predictions, its examples and its predictions, [3, labels]."""
+        return np.stack([(self.truth & self.chosen).sum(0), self.truth.sum(0), self.chosen.sum(0)]).astype(np.int64)
+
+    @property
+    def pooled(self) -> "Answers":
+        """Return each counted label of each example as an example with a single label, for micro averages."""
+        chances = self.log_chances[:, self.counted]
+        logits = chances - np.log1p(-np.minimum(np.exp(chances), 1 - EPSILON**2)) if self.is_exclusive else self.logits
+        return Answers(self.truth[:, self.counted].reshape(-1, 1), logits.reshape(-1, 1), self.only_defined)
+
+    def mean(self, values: Sequence[float] | Float64, otherwise: float) -> float:
+        """Return the mean of the labels' values. Without any, the metric is undefined."""
+        return mean_of(values, otherwise, only_defined=self.only_defined)
+
+
+def mean_of(values: Sequence[float] | Float64, otherwise: float, *, only_defined: bool) -> float:
+    """Return the mean of values; without any, NaN or `otherwise`."""
+    return float(np.mean(values)) if len(values) else math.nan if only_defined else otherwise
+
+
+def accuracy(answers: Answers) -> float:
+    """Return the fraction of correctly classified examples, or of correct labels."""
+    if answers.is_exclusive:
+        return float(np.mean(answers.raw.argmax(1) == answers.given))
+    return float(np.mean(answers.chosen == answers.truth))
+
+
+def top_k_categorical_accuracy(answers: Answers) -> float:
+    """Return the fraction of examples whose class is among the five most likely."""
+    own = np.where(answers.truth, answers.raw, -np.inf).max(1, keepdims=True)
+    return float(np.mean((answers.raw > own).sum(1) < TOP))
+
+
+def precision(answers: Answers) -> float:
+    """Return the fraction of a label's predictions that are correct, averaged over the labels."""
+    return _mean_share(answers, of_truth=0.0)
+
+
+def recall(answers: Answers) -> float:
+    """Return the fraction of a label's examples that are detected, averaged over the labels."""
+    return _mean_share(answers, of_truth=1.0)
+
+
+def balanced_accuracy(answers: Answers) -> float:
+    """Return the mean recall over the classes or labels that have examples. Unlike `recall`, it counts both of two classes."""
+    return mean_recall(answers.counts)
+
+
+def f1_score(answers: Answers) -> float:
+    """Return the harmonic mean of a label's precision and recall, averaged over the labels."""
+    return _mean_share(answers, of_truth=0.5)
+
+
+def mean_io_u(answers: Answers) -> float:
+    """Return intersection over union, averaged over the classes.
+
+    For a class, the examples that belong to it and are predicted so are divided by those for which one of both holds.
+    """
+    return overlap_of(answers.counts)
+
+
+def dice(answers: Answers) -> float:
+    """Return Dice's coefficient, which is the F1 score of the pixels, averaged over the foreground's classes."""
+    return share_of(answers.counts[:, answers.foreground], of_truth=0.5, only_defined=answers.only_defined)
+
+
+def iou(answers: Answers) -> float:
+    """Return intersection over union, averaged over the foreground's classes."""
+    return overlap_of(answers.counts[:, answers.foreground], only_defined=answers.only_defined)
+
+
+def auc(answers: Answers) -> float:
+    """Return the probability that an example with a label ranks higher than one without it, averaged over the labels.
+
+    Labels that all or no examples have are ignored. If there are no others, the result is 0.5.
+    """
+    return answers.mean([_area(has, chances) for has, chances in _columns(answers) if 0 < has.sum() < len(has)], 0.5)
+
+
+def pr_auc(answers: Answers) -> float:
+    """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
+    ((has, chances),) = _columns(answers.pooled)
+    _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
+    found = np.bincount(places, has)
+    return answers.mean([found @ (found.cumsum() / counts.cumsum()) / has.sum()] if has.any() else [], 0.0)
+
+
+def _count(answers: Answers, *, has: bool, chosen: bool) -> float:
+    """Return a cell of the confusion matrix, with all labels pooled."""
+    pooled = answers.pooled
+    return float(((pooled.truth == has) & (pooled.chosen == chosen)).sum())
+
+
+def categorical_crossentropy(answers: Answers) -> float:
+    """Return the mean of -log(probability of the example's class)."""
+    return float(np.mean(-np.where(answers.truth, answers.log_chances, 0).sum(1)))
+
+
+def binary_crossentropy(answers: Answers) -> float:
+    """Return the mean over all labels of -log(probability of the true value, which is that the example has the label or not)."""
+    if not answers.is_exclusive:
+        return float(np.mean(np.logaddexp(0, np.where(answers.truth, -answers.logits, answers.logits))))
+    if answers.raw.shape[1] == 2:
+        return categorical_crossentropy(answers)
+    chances = np.clip(np.exp(answers.log_chances), EPSILON, 1 - EPSILON)
+    return float(np.mean(-np.log(np.where(answers.truth, chances, 1 - chances))))
+
+
+def hinge(answers: Answers) -> float:
+    """Return the mean of max(1 - s z, 0): z is a label's logit, s is 1 if the example has the label, otherwise -1."""
+    return float(np.mean(_margins(answers)))
+
+
+def squared_hinge(answers: Answers) -> float:
+    """Return the mean of the squared hinge."""
+    return float(np.mean(_margins(answers) ** 2))
+
+
+def categorical_hinge(answers: Answers) -> float:
+    """Return the mean of max(1 + z' - z, 0): z is the logit of the example's class, z' the highest of the others, at least 0."""
+    own = np.where(answers.truth, answers.logits, -np.inf).max(1)
+    other = np.where(answers.truth, 0, answers.logits).max(1)
+    return float(np.mean(np.maximum(1 + other - own, 0)))
+
+
+CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
+    "accuracy": accuracy,
+    "binary_accuracy": accuracy,
+    "categorical_accuracy": accuracy,
+    "sparse_categorical_accuracy": accuracy,
+    "top_k_categorical_accuracy": top_k_categorical_accuracy,
+    "sparse_top_k_categorical_accuracy": top_k_categorical_accuracy,
+    "balanced_accuracy": balanced_accuracy,
+    "precision": precision,
+    "recall": recall,
+    "f1_score": f1_score,
+    "auc": auc,
+    "micro_precision": lambda answers: precision(answers.pooled),
+    "micro_recall": lambda answers: recall(answers.pooled),
+    "micro_f1_score": lambda answers: f1_score(answers.pooled),
+    "micro_auc": lambda answers: auc(answers.pooled),
+    "pr_auc": pr_auc,
+    "true_positives": partial(_count, has=True, chosen=True),
+    "false_positives": partial(_count, has=False, chosen=True),
+    "true_negatives": partial(_count, has=False, chosen=False),
+    "false_negatives": partial(_count, has=True, chosen=False),
+    "mean_io_u": mean_io_u,
+    "dice": dice,
+    "iou": iou,
+    "binary_crossentropy": binary_crossentropy,
+    "categorical_crossentropy": categorical_crossentropy,
+    "sparse_categorical_crossentropy": categorical_crossentropy,
+    "hinge": hinge,
+    "squared_hinge": squared_hinge,
+    "categorical_hinge": categorical_hinge,
+}
+#: The metrics that depend only on which classes or labels are predicted, and not on their scores.
+OF_CHOICES: Final = frozenset(
+    {"accuracy", "binary_accuracy", "categorical_accuracy", "sparse_categorical_accuracy", "mean_io_u", "dice", "iou"}
+    | {"balanced_accuracy"}
+    | {prefix + name for prefix in ("", "micro_") for name in ("precision", "recall", "f1_score")}
+    | {"true_positives", "false_positives", "true_negatives", "false_negatives"}
+)
+
+
+def _mean_share(answers: Answers, *, of_truth: float) -> float:
+    return share_of(answers.counts[:, answers.counted], of_truth=of_truth, only_defined=answers.only_defined)
+
+
+def mean_recall(counts: Counts) -> float:
+    """Return the balanced accuracy for `Answers.counts`; 0 if no label has an example."""
+    right, true, _ = counts[:, counts[1] > 0]
+    return mean_of(right / true, 0.0, only_defined=False)
+
+
+def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:
+    """Return the mean intersection over union for `Answers.counts`."""
+    right, true, chosen = counts[:, counts.any(0)]
+    return mean_of(right / (true + chosen - right), 0.0, only_defined=only_defined)
+
+
+def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:
+    """Return a label's correct predictions, divided by its examples (`of_truth` is 1), by its predictions (0) or by their mean.
+
+    The result is the mean over the labels that occur in the truth or in the predictions.
+    """
+    right, true, chosen = counts
+    of = of_truth * true + (1 - of_truth) * chosen
+    shares = np.divide(right, of, out=np.zeros(len(right)), where=of > 0)
+    return mean_of(shares[of > 0 if only_defined else counts.any(0)], 0.0, only_defined=only_defined)
+
+
+def _columns(answers: Answers) -> Iterator[tuple[Flags, Float64]]:
+    """Yield for each counted label which examples have it, and the logarithms of their probabilities."""
+    return zip(answers.truth[:, answers.counted].T, answers.log_chances[:, answers.counted].T, strict=True)
+
+
+def _area(has: Flags, chances: Float64) -> float:
+    """Return the area under the receiver operating characteristic, computed from ranks. Equal probabilities share their ranks."""
+    _, places, counts = np.unique(chances, return_inverse=True, return_counts=True)
+    ranks = (np.cumsum(counts) - (counts - 1) / 2)[places]
+    positive = int(has.sum())
+    return float((ranks[has].sum() - positive * (positive + 1) / 2) / (positive * (len(has) - positive)))
+
+
+def _margins(answers: Answers) -> Float64:
+    """Return by how much each label misses a margin of 1. Two classes are treated as one label, the second class."""
+    truth, logits = answers.truth[:, answers.counted], answers.logits[:, answers.counted]
+    if answers.counted.start:
+        logits = logits - answers.logits[:, :1]
+    return np.maximum(1 - np.where(truth, 1, -1) * logits, 0)

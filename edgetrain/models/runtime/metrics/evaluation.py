@@ -1,0 +1,250 @@
+"""Evaluate a model on test examples, and summarise the results of several clients."""
+
+import math
+from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts import METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
+from edgetrain.contracts.trainers import EXAMPLES
+from edgetrain.errors import DataInvalid, ModelDiverged
+from edgetrain.models.detection.anchors import ssd_anchors
+from edgetrain.models.detection.centres import detector_of, read_answer
+from edgetrain.models.detection.detections import Detection, detections_of
+from edgetrain.models.detection.scoring import average_precision
+from edgetrain.models.detection.thresholds import Thresholds, counts_of, thresholds_of
+from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
+from edgetrain.models.runtime.own_data import Inputs, as_array
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: Returns a task's own metrics for labels, answers, and which of them are counted.
+Measure = Callable[[Array, Float32, Array | None], dict[str, float]]
+#: Average precision also needs detections with low scores.
+MIN_SCORE: Final = 0.01
+
+
+@dataclass(frozen=True)
+class Tested:
+    """Labels with a model's `answers`, which of them are `counted` and not padding (None: all), and their mean loss."""
+
+    labels: Array
+    answers: Float32
+    counted: Array | None
+    loss: float
+
+
+def evaluate(
+    program: Program,
+    weights: Mapping[str, Float32],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool = False,
+) -> dict[str, float]:
+    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`). Padding does not count.
+
+    Raises:
+        DataInvalid: there are no examples, or examples or weights do not match `program.spec`.
+        ModelDiverged: the loss is not finite.
+        TaskInvalid: a trainer's `evaluate` or `predict` fails. Of its metrics, those that are not finite are left out.
+    """
+    if isinstance(program, SelfTrainingProgram):
+        return _of_trainer(program, weights, x, y, only_defined=only_defined)
+    found = tested(program, weights, x, y)
+    if found is None:
+        if only_defined:
+            return {}
+        raise DataInvalid(f"the model masks all of {len(x)} examples as padding: expected some that count")
+    scores = scores_of(
+        program.spec, found.answers, found.labels, program.measure, found.counted, only_defined=only_defined
+    )
+    return {"loss": found.loss, **scores}
+
+
+def _of_trainer(
+    program: SelfTrainingProgram,
+    weights: Mapping[str, Float32],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool,
+) -> dict[str, float]:
+    """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
+    spec, own = program.spec, evaluated(program, weights, x, y)
+    if (found := join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in own)])) is not None:
+        own = {"loss": found.loss, **scores_of(spec, found.answers, found.labels, only_defined=only_defined), **own}
+    return {name: own[name] for name in ("loss", *spec.metrics) if math.isfinite(own.get(name, math.nan))}
+
+
+def join_pieces(pieces: Sequence[Tested]) -> Tested | None:
+    """Return the pieces of `predicted` as one, or None if there are none."""
+    if not pieces:
+        return None
+    answers, labels = np.concatenate([one.answers for one in pieces]), np.concatenate([one.labels for one in pieces])
+    return Tested(labels, answers, None, math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels))
+
+
+def evaluated(
+    program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
+) -> dict[str, float]:
+    """Return the metrics of a trainer's `evaluate`, if it has one. For the errors see `evaluate`."""
+    own = program.evaluate(weights, x, y)
+    if examples := int(own.get(EXAMPLES, len(x))):
+        _check_loss(program.spec, own.get("loss", 0.0), examples)
+    return own
+
+
+def predicted(
+    program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
+) -> Generator[Tested, None, None]:
+    """Yield the answers of a trainer's `predict`, if it has one, in pieces with the usual loss. For the errors see `evaluate`."""
+    spec = program.spec
+    if not spec.predicts:
+        return
+    with closing(program.predict(weights, x, y, for_loss=for_loss)) as pieces:
+        for answers, labels in pieces:
+            if not np.isfinite(answers).all():
+                raise ModelDiverged(
+                    f"predict returns NaN or an infinite number: expected finite answers{spec.rate_advice}"
+                )
+            loss = _loss_of(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels)
+            yield Tested(labels, answers, None, math.nan if loss is None else loss)
+
+
+def tested(
+    program: TrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
+) -> Tested | None:
+    """Run the model on test examples; return None if it masks all of them as padding. For the errors see `evaluate`."""
+    x, (tensor,) = as_array(x), program.spec.y
+    labels = y.get(tensor.name)
+    if labels is None or labels.shape != (len(x), *tensor.shape) or not len(x):
+        raise DataInvalid(f"{len(x)} examples: expected at least one, each with a label in {tensor.name}")
+    CHECKS[program.spec.kind](tensor.name, labels, program.classes)
+    answers, counted = program.infer(weights, x), program.counted(x)
+    if counted is not None and not counted.any():
+        return None
+    loss = _loss_of(
+        program.spec.kind,
+        program.spec.loss,
+        *((answers, labels) if counted is None else (answers[counted], labels[counted])),
+    )
+    if loss is None:
+        loss = program.loss(weights, x, {tensor.name: labels})
+    _check_loss(program.spec, loss, len(x))
+    return Tested(labels, answers, counted, loss)
+
+
+def _check_loss(spec: TaskSpec, loss: float, examples: int) -> None:
+    if not math.isfinite(loss):
+        raise ModelDiverged(f"the loss over {examples} examples is {loss}: expected a number{spec.rate_advice}")
+
+
+def scores_of(
+    spec: TaskSpec,
+    answers: Float32,
+    labels: Array,
+    measure: Measure | None = None,
+    counted: Array | None = None,
+    *,
+    only_defined: bool = False,
+) -> dict[str, float]:
+    """Return the metrics that `spec` names; for a detector COCO's average precision (`edgetrain.models.detection.scoring`).
+
+    `measure` computes the metrics that the task defines as functions; without it they are left out. `counted` says which labels are not
+    padding. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
+    """
+    if spec.kind != "detection":
+        known = [name for name in spec.metrics if name not in spec.own_metrics]
+        kept = slice(None) if counted is None else counted
+        values = measured(spec.kind, known, labels[kept], answers[kept], only_defined=only_defined)
+        values |= {} if measure is None else measure(labels, answers, counted)
+        return {name: values[name] for name in spec.metrics if name in values}
+    if only_defined and not (labels[..., 0] >= 0).any():
+        return {}
+    return average_precision(detections_in(spec, answers), labels, spec.labels)
+
+
+def thresholds_for(spec: TaskSpec, answers: Float32, objects: Array) -> Thresholds | None:
+    """Return a detector's thresholds for its answers on validation images; None if it finds none of their objects."""
+    return thresholds_of(counts_of(detections_in(spec, answers), objects, spec.labels))
+
+
+def infer_answers(program: Program, weights: Mapping[str, Float32], x: Array) -> Float32:
+    """Return a model's answers; a detector's as `detections_in` takes them. For the errors see `evaluate`."""
+    if not isinstance(program, SelfTrainingProgram):
+        return program.infer(weights, x)
+    labels = {one.name: np.zeros((len(x), *one.shape), np.float32) for one in program.spec.y}  # `predict` gets none
+    return np.concatenate([piece.answers for piece in predicted(program, weights, x, labels, for_loss=False)])
+
+
+def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...]]:
+    """Return the detections in each image, down to low scores. A trainer's `answers` are padded rows of detections."""
+    if spec.trainer is not None:
+        return [
+            tuple(Detection(int(label), score, *box) for label, score, *box in rows.tolist() if score >= MIN_SCORE)
+            for rows in answers
+        ]
+    detector = detector_of(spec, answers.shape[1])
+    anchors = ssd_anchors(detector.decoder.anchors, detector.input.height, detector.input.width)
+    outputs = (read_answer(answer, only_peaks=not spec.averages_boxes) for answer in answers)
+    return [detections_of(output, anchors, detector, min_score=MIN_SCORE) for output in outputs]
+
+
+def _loss_of(kind: Kind, loss: str, answers: Float32, labels: Array) -> float | None:
+    """Return the mean loss, or None if only the program can compute it."""
+    if loss == "softmax_cross_entropy":
+        return cross_entropy(answers.reshape(-1, answers.shape[-1]), labels.reshape(-1))
+    if loss in METRICS and METRICS[loss].is_error and can_measure(kind, loss):
+        return measured(kind, [loss], labels, answers)[loss]
+    return None
+
+
+def cross_entropy(logits: Float32, labels: Array) -> float:
+    """Return the mean over examples of -log softmax(logits)[label].
+
+    `logits` is [examples, classes], `labels` [examples]; the sums are in float64.
+    """
+    z = logits.astype(np.float64)
+    z -= z.max(1, keepdims=True)
+    chosen = z[np.arange(len(z)), labels.astype(np.int64)]
+    return float(np.mean(np.log(np.exp(z).sum(1)) - chosen))
+
+
+def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread]:
+    """Summarise each metric over the clients' evaluations, because a mean hides the clients that the model serves badly.
+
+    `weighted_mean` is weighted by examples, `mean` counts every client once; the percentiles are over clients, with linear interpolation.
+    Of equally bad clients the first is the worst. Clients for which a metric is undefined are left out of it, and counted.
+    """
+    spreads = {}
+    for metric in dict.fromkeys(metric for evaluation in evaluations for metric in evaluation.metrics):
+        defined = [evaluation for evaluation in evaluations if metric in evaluation.metrics]
+        values = [evaluation.metrics[metric] for evaluation in defined]
+        examples = [evaluation.examples for evaluation in defined]
+        at = metric_of(metric).worst_of(values)
+        low, middle, high = (float(percentile) for percentile in np.percentile(values, (10, 50, 90)))
+        spreads[metric] = MetricSpread(
+            clients=len(values),
+            mean=math.fsum(values) / len(values),
+            weighted_mean=math.fsum(n * value for n, value in zip(examples, values, strict=True)) / sum(examples),
+            p10=low,
+            p50=middle,
+            p90=high,
+            worst=values[at],
+            worst_client=defined[at].client,
+            undefined=len(evaluations) - len(defined),
+        )
+    return spreads
+
+
+def personal_spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread]:
+    """Summarise the metrics of the clients' own models as `spread_of` does."""
+    return spread_of(
+        [one.model_copy(update={"metrics": one.personal}) for one in evaluations if one.personal is not None]
+    )

@@ -1,0 +1,120 @@
+"""Metrics of predicted numbers: functions of the true and the predicted values, both [examples, numbers].
+
+Their values equal those of Keras. For classes the true value is 1 for the correct one and 0 for the others, and the prediction is a
+probability.
+"""
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Float64
+
+#: Keras's constant, which keeps divisors and logarithms away from 0.
+EPSILON: Final = 1e-7
+#: Metrics that are undefined if the true values are all equal.
+OF_VARIANCE: Final = ("r2_score", "pearson_correlation", "concordance_correlation")
+
+
+def mean_absolute_error(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of |t - p|."""
+    return _mean(np.abs(truth - predicted))
+
+
+def mean_squared_error(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of (t - p)²."""
+    return _mean((truth - predicted) ** 2)
+
+
+def root_mean_squared_error(truth: Float64, predicted: Float64) -> float:
+    """Return the square root of the mean squared error, in the unit of the numbers."""
+    return float(np.sqrt(mean_squared_error(truth, predicted)))
+
+
+def mean_absolute_percentage_error(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of |t - p| in percent of |t|."""
+    return _mean(100 * np.abs(truth - predicted) / np.maximum(np.abs(truth), EPSILON))
+
+
+def mean_squared_logarithmic_error(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of (log(1 + t) - log(1 + p))²; numbers below 0 count as 0."""
+    return _mean((np.log1p(np.maximum(truth, EPSILON)) - np.log1p(np.maximum(predicted, EPSILON))) ** 2)
+
+
+def log_cosh_error(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of log(cosh(p - t)): nearly half the square for small errors, |p - t| - log 2 for large ones."""
+    error = predicted - truth
+    return _mean(np.logaddexp(error, -error) - np.log(2))
+
+
+def r2_score(truth: Float64, predicted: Float64) -> float:
+    """Return the explained fraction of each number's variance, averaged.
+
+    For a constant number it is 1 if predicted exactly, otherwise 0.
+    """
+    left = ((truth - predicted) ** 2).sum(0)
+    whole = ((truth - truth.mean(0)) ** 2).sum(0)
+    varies = whole > 0
+    return _mean(np.where(varies, 1 - left / np.where(varies, whole, 1), left == 0))
+
+
+def pearson_correlation(truth: Float64, predicted: Float64) -> float:
+    """Return the correlation of truth and prediction over the examples, averaged over the numbers; 0 if either is constant."""
+    return _mean(_ratio(_covariance(truth, predicted), np.sqrt(truth.var(0) * predicted.var(0))))
+
+
+def concordance_correlation(truth: Float64, predicted: Float64) -> float:
+    """Return Lin's coefficient: the correlation, reduced if scale or location differ."""
+    apart = (truth.mean(0) - predicted.mean(0)) ** 2
+    return _mean(_ratio(2 * _covariance(truth, predicted), truth.var(0) + predicted.var(0) + apart))
+
+
+def cosine_similarity(truth: Float64, predicted: Float64) -> float:
+    """Return the cosine of the angle between an example's numbers and their prediction, averaged over the examples."""
+    lengths = np.linalg.norm(truth, axis=1) * np.linalg.norm(predicted, axis=1)
+    return _mean(_ratio((truth * predicted).sum(1), lengths))
+
+
+def poisson(truth: Float64, predicted: Float64) -> float:
+    """Return the mean of p - t log p."""
+    return _mean(predicted - truth * np.log(predicted + EPSILON))
+
+
+def kl_divergence(truth: Float64, predicted: Float64) -> float:
+    """Return the sum of t log(t / p) over an example's numbers, averaged over the examples."""
+    t, p = (np.clip(values, EPSILON, 1) for values in (truth, predicted))
+    return _mean((t * np.log(t / p)).sum(1))
+
+
+NUMBER_METRICS: Final[dict[str, Callable[[Float64, Float64], float]]] = {
+    metric.__name__: metric
+    for metric in (
+        mean_absolute_error,
+        mean_squared_error,
+        root_mean_squared_error,
+        mean_absolute_percentage_error,
+        mean_squared_logarithmic_error,
+        log_cosh_error,
+        r2_score,
+        pearson_correlation,
+        concordance_correlation,
+        cosine_similarity,
+        poisson,
+        kl_divergence,
+    )
+}
+
+
+def _covariance(one: Float64, other: Float64) -> Float64:
+    return np.asarray(((one - one.mean(0)) * (other - other.mean(0))).mean(0))
+
+
+def _ratio(above: Float64, below: Float64) -> Float64:
+    """Divide; 0 where the divisor is 0."""
+    return np.divide(above, below, out=np.zeros_like(above), where=below > 0)
+
+
+def _mean(values: npt.NDArray[Any]) -> float:
+    return float(np.mean(values))

@@ -1,0 +1,30 @@
+"""Convert a model's answers to the classes of examples that were labelled for another version."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import Kind
+from edgetrain.limits import NEVER_LOGIT
+from edgetrain.models.runtime.metrics.task_metrics import is_single_logit
+
+
+def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) -> Array:
+    """Return answers for `width` classes, of which the model's own are at `places`. It never gives the others."""
+    if is_single_logit(kind, len(places), answers.shape[-1]):
+        answers = np.concatenate([np.zeros_like(answers), answers], -1)
+    if kind == "classification":
+        answers = answers - answers.max(-1, keepdims=True)
+    moved = np.full((*answers.shape[:-1], width), NEVER_LOGIT, answers.dtype)
+    moved[..., [*places]] = answers
+    return moved
+
+
+def reduce_to_two(answers: Array, labels: Array) -> Array:
+    """Return answers for the first two classes, in which any further class is the wrong one of these.
+
+    Precision, recall and AUC count only the second of two classes, so a third would change their meaning.
+    """
+    wrong = np.where(labels[..., None] == np.arange(2), NEVER_LOGIT, 0).astype(answers.dtype)
+    return np.where(answers.argmax(-1)[..., None] > 1, wrong, answers[..., :2])

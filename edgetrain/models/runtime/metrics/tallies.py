@@ -1,0 +1,339 @@
+"""Tallies: whole numbers that add exactly over sites or devices, and from whose sum the metrics of all their test examples follow.
+
+A tally has the number of examples and of rows, then the parts that the task's metrics need
+(`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`, a detector's tally also has the counts for its baseline. Devices send
+these; sites keep the layout of earlier releases. A `detailed` tally also has the counts of each class, or the sums of each number,
+whichever metrics the task names. It is never sent.
+"""
+
+import math
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.client_results import rank_evaluations
+from edgetrain.contracts import ClientEvaluation, TaskSpec, trainers
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
+from edgetrain.contracts.quality import Findings, add_client_results
+from edgetrain.errors import DataInvalid, ModelDiverged
+from edgetrain.models.detection.findings import findings_of
+from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
+from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_counts, assess_errors, assess_metrics
+from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
+from edgetrain.models.runtime.metrics.tally_parts import (
+    Formula,
+    Part,
+    Sample,
+    class_counts_of,
+    constant_recipe,
+    counted_mean,
+    errors_in,
+    recipe_of,
+    score_counts_of,
+)
+from edgetrain.models.runtime.own_data import Inputs
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+
+Tally = npt.NDArray[np.int64]
+#: Positions of the examples, and of the rows: the examples, or their steps that are not padding.
+EXAMPLES, ROWS, HEAD = range(3)
+#: Bins of a histogram of scores. A metric whose histograms would get fewer than the fewest is left out.
+MAX_BINS: Final = 1024
+MIN_BINS: Final = 64
+#: More than all clients of a sum can have.
+MAX_EXAMPLES: Final = 2**31
+#: A share that was computed in float32 may be beyond its range by this much.
+ROUNDING: Final = 1e-4
+#: The most numbers that the counts for a constant box take.
+CONSTANT_NUMBERS: Final = limits.TALLY_NUMBERS // 4
+
+
+@dataclass(frozen=True)
+class _Layout:
+    """The `parts` of a task's tallies by name, and for each metric its part and its formula."""
+
+    parts: Mapping[str, Part]
+    metrics: Mapping[str, tuple[Part, Formula]]
+    bins: int
+
+    @property
+    def size(self) -> int:
+        """Return the length of a tally."""
+        return _size(self.parts.values(), self.bins)
+
+    def places(self) -> Iterator[tuple[Part, slice]]:
+        """Yield each part with its place in a tally."""
+        begin = HEAD
+        for part in self.parts.values():
+            yield part, slice(begin, begin := begin + part.size(self.bins))
+
+
+def tally_size(spec: TaskSpec, *, constant_box: bool = False) -> int:
+    """Return the length of a task's tallies, at most `limits.TALLY_NUMBERS`."""
+    return _layout_of(spec, constant_box).size
+
+
+def tally_of(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    constant_box: bool = False,
+    detailed: bool = False,
+) -> Tally:
+    """Return a model's tally on test examples; zeros if there are none, or only padding. 2,047 tallies can be added.
+
+    Raises:
+        DataInvalid: examples or weights do not match `program.spec`.
+        ModelDiverged: the loss or an answer is not finite, or is too large for a tally.
+    """
+    layout = _layout_of(program.spec, constant_box, detailed)
+    tally, examples = np.zeros(layout.size, np.int64), len(x)
+    if not examples:
+        return tally
+    if isinstance(program, SelfTrainingProgram):
+        own = evaluated(program, weights, x, y)
+        examples = int(own.get(trainers.EXAMPLES, examples))
+        with closing(predicted(program, weights, x, y, for_loss="loss" not in own)) as pieces:
+            for piece in pieces:
+                _count(tally, layout, Sample(program.spec, piece), own)
+        tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else examples
+        for part, place in layout.places():
+            if part.name in own and rows:
+                tally[place] = counted_mean(own[part.name], rows)
+    elif (found := tested(program, weights, x, y)) is not None:
+        _count(tally, layout, Sample(program.spec, found, program.measure))
+    tally[EXAMPLES] = examples if tally[ROWS] else 0
+    return tally
+
+
+def tally_answers(spec: TaskSpec, pieces: Iterable[Tested], examples: int) -> Tally:
+    """Return the detailed tally of the answers for this many examples. Raises as `tally_of` does."""
+    layout = _layout_of(spec, constant_box=False, detailed=True)
+    tally = np.zeros(layout.size, np.int64)
+    for piece in pieces:
+        _count(tally, layout, Sample(spec, piece))
+    tally[EXAMPLES] = examples
+    return tally
+
+
+def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str] = ()) -> None:
+    """Add a sample to a tally, except to the parts whose values are `given` in another way."""
+    advice = sample.spec.rate_advice
+    if not np.isfinite(sample.answers).all():
+        raise ModelDiverged(f"some of the model's answers are not finite{advice}")
+    tally[ROWS] += sample.rows
+    try:
+        for part, place in layout.places():
+            if part.name not in given:
+                tally[place] = part.added(tally[place], part.count(sample, layout.bins).reshape(-1))
+    except OverflowError as error:
+        raise ModelDiverged(f"the model's errors cannot be added ({error}){advice}") from error
+
+
+def metrics_of(
+    spec: TaskSpec, tally: Tally, *, only_defined: bool = False, constant_box: bool = False, detailed: bool = False
+) -> dict[str, float]:
+    """Return the metrics of a tally or a sum of tallies, as `evaluate` does for all their examples together; none without examples.
+
+    AUC and average precision come from histograms, and so are approximate. Metrics that do not fit into a tally, or are not numbers, are
+    left out. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    layout = _layout_of(spec, constant_box, detailed)
+    sums = _sums(spec, layout, tally)
+    if not sums:
+        return {}
+    with np.errstate(all="ignore"):  # sites report their tallies, so the counts may contradict one another
+        values = {
+            metric: formula(sums[part.name], int(tally[ROWS]), only_defined)
+            for metric, (part, formula) in layout.metrics.items()
+        }
+    return {metric: value for metric, value in values.items() if math.isfinite(value)}
+
+
+def metrics_on(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool = False,
+) -> dict[str, float]:
+    """Return what `evaluate` does. A trainer's own data are measured by their tally, because its answers may not fit into memory."""
+    if not program.spec.reads_own_data:
+        return evaluate(program, weights, x, y, only_defined=only_defined)
+    return metrics_of(program.spec, tally_of(program, weights, x, y), only_defined=only_defined)
+
+
+def counted_metrics(
+    program: Program, weights: Mapping[str, npt.NDArray[np.float32]], x: Inputs, y: Mapping[str, Array]
+) -> tuple[dict[str, float], int]:
+    """Return a model's defined metrics as `metrics_on` does, and the number of test examples, which a trainer may count itself."""
+    if not program.spec.counts_own_data:
+        return metrics_on(program, weights, x, y, only_defined=True), len(x)
+    tally = tally_of(program, weights, x, y)
+    return metrics_of(program.spec, tally, only_defined=True), examples_of(tally)
+
+
+def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:
+    """Return why no test examples can have this tally or sum of tallies, or None. A lie that is plausible goes unnoticed."""
+    if not 0 <= tally[EXAMPLES] <= MAX_EXAMPLES or tally[ROWS] < 0:
+        return f"it counts {tally[EXAMPLES]} examples and {tally[ROWS]} rows"
+    if not tally[EXAMPLES] and tally.any():
+        return "it has counts, but no examples"
+    for part, place in _layout_of(spec, constant_box).places():
+        if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
+            return f"a count for {part.name} is negative"
+    for name, value in metrics_of(spec, tally, constant_box=constant_box).items():
+        is_known = name not in (*spec.evaluated, *spec.own_metrics)  # a user's code may mean something else by a name
+        if is_known and metric_of(name).is_share and not -ROUNDING <= value <= 1 + ROUNDING:
+            return f"its {name} is {value:g}"
+    return None
+
+
+def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> Thresholds | None:
+    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin, those of all their images together.
+
+    None: it is not a detector, its histograms do not fit into a tally, or no detection was right.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    sums = _sums(spec, _layout_of(spec, constant_box), tally)
+    if spec.kind != "detection" or "ap50" not in sums:
+        return None
+    return thresholds_of(score_counts_of(sums["ap50"], len(spec.labels), examples_of(tally)))
+
+
+def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box: bool = False) -> Findings | None:
+    """Return what a detector's threshold gives in a tally or a sum of tallies, within a histogram's bin.
+
+    None: it is not a detector, its histograms do not fit into a tally, or it has no images.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    sums = _sums(spec, _layout_of(spec, constant_box), tally)
+    ap50 = metrics_of(spec, tally, constant_box=constant_box).get("ap50")
+    if spec.kind != "detection" or ap50 is None:
+        return None
+    counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
+    return findings_of(counts, spec.labels, min_score, images=examples_of(tally), ap50=ap50)
+
+
+def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Assessment:
+    """Return what a tally or a sum of tallies shows about a model that is no detector. Only some metrics need counts for each label.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    sums, rows = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally), int(tally[ROWS])
+    known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
+    if "labels" in sums and spec.labels:
+        return assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
+    if "moments" in sums and spec.kind == "regression" and spec.labels:
+        return assess_errors(known, dict(zip(spec.labels, errors_in(sums["moments"], rows), strict=True)))
+    return known
+
+
+def assess_client_tallies(spec: TaskSpec, tallies: Mapping[str, Tally]) -> Assessment:
+    """Return the assessment of the clients' detailed tallies together, with the results by client."""
+    evaluations = [
+        ClientEvaluation(
+            client=client,
+            examples=examples_of(tally),
+            metrics=metrics_of(spec, tally, only_defined=True, detailed=True)
+            | assess_tally(spec, tally, detailed=True).scores,
+        )
+        for client, tally in tallies.items()
+        if examples_of(tally)
+    ]
+    together = assess_tally(spec, np.sum([*tallies.values()], axis=0), detailed=True)
+    return add_client_results(together, rank_evaluations(evaluations))
+
+
+def assess_on(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    metrics: Mapping[str, float],
+    clients: Sequence[int] = (),
+    owners: Sequence[str] = (),
+) -> Assessment:
+    """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`."""
+    if program.spec.reads_own_data:
+        return assess_tally(program.spec, tally_of(program, weights, x, y, detailed=True), detailed=True)
+    if isinstance(program, SelfTrainingProgram):
+        found = join_pieces([*predicted(program, weights, x, y, for_loss=False)])
+    else:
+        found = tested(program, weights, x, y)
+    if found is None:
+        return assess_metrics(program.spec, metrics, len(x), clients)
+    return assess_answers(program.spec, metrics, found.labels, found.answers, found.counted, clients, owners)
+
+
+def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:
+    """Return a tally with this sum over its rows, for a metric that is a mean."""
+    changed = tally.copy()
+    changed[_place_of(spec, metric)] = counted_mean(total, 1)
+    return changed
+
+
+def mean_in(spec: TaskSpec, tally: Tally, metric: str, rows: int) -> float:
+    """Return such a metric's mean over this many rows, or NaN."""
+    return recipe_of(spec, metric)[1](tally[_place_of(spec, metric)], rows, False)
+
+
+def examples_of(tally: Tally) -> int:
+    """Return the number of test examples in a tally or a sum of tallies."""
+    return int(tally[EXAMPLES])
+
+
+def _place_of(spec: TaskSpec, metric: str) -> slice:
+    name = recipe_of(spec, metric)[0].name
+    return next(place for part, place in _layout_of(spec, constant_box=False).places() if part.name == name)
+
+
+def _sums(spec: TaskSpec, layout: _Layout, tally: Tally) -> dict[str, Tally]:
+    """Return a tally's parts by name; none if it has no examples."""
+    if tally.shape != (layout.size,):
+        raise DataInvalid(
+            f"a tally has the shape {list(tally.shape)}: expected {layout.size} numbers for task {spec.task}"
+        )
+    return {part.name: tally[place] for part, place in layout.places() if min(tally[EXAMPLES], tally[ROWS]) > 0}
+
+
+def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _Layout:
+    """Take the metrics in their order, as far as they fit, and share the remaining room among their histograms."""
+    parts, metrics = dict[str, Part](), dict[str, tuple[Part, Formula]]()
+    for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
+        part, formula = recipe_of(spec, metric)
+        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
+            parts[part.name], metrics[metric] = part, (part, formula)
+    if constant_box and spec.kind == "detection" and "ap50" in metrics:
+        room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
+        part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
+        if part.fixed <= room:
+            parts[part.name], metrics[part.name] = part, (part, formula)
+    histograms = sum(part.histograms for part in parts.values())
+    bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
+    if detailed and spec.predicts and spec.kind != "detection":
+        part, _ = recipe_of(spec, "r2_score" if spec.kind == "regression" else "balanced_accuracy")
+        parts.setdefault(part.name, part)
+    return _Layout(parts, metrics, bins)
+
+
+def _size(parts: Collection[Part], bins: int) -> int:
+    return HEAD + sum(part.size(bins) for part in parts)

@@ -1,0 +1,338 @@
+"""The parts of a tally: what a site counts for a metric, and how the metric follows from the sum over sites."""
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property, partial
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts.assessment import NumberErrors
+from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.federated.sums.wide_sums import (
+    FRACTION,
+    LARGEST,
+    WIDTH,
+    compute_sum,
+    compute_sum_of_products,
+    decode_digits,
+    encode_digits,
+)
+from edgetrain.models.detection.baselines import best_constant, count_hits, grid_boxes
+from edgetrain.models.detection.scoring import Matches, matches_of
+from edgetrain.models.detection.thresholds import ScoreCounts
+from edgetrain.models.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
+from edgetrain.models.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
+from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE
+from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, numbers_of
+
+#: Metric -> the weight of a label's examples in its divisor; the rest is that of the predictions.
+SHARES: Final = {"precision": 0.0, "recall": 1.0, "f1_score": 0.5}
+#: Cell of the confusion matrix -> the factors of all labels, the correct predictions, the examples and the predictions in it.
+CELLS: Final = {
+    "true_positives": (0, 1, 0, 0),
+    "false_positives": (0, -1, 0, 1),
+    "false_negatives": (0, -1, 1, 0),
+    "true_negatives": (1, 1, -1, -1),
+}
+#: Histograms cover the logits of classes up to this size, and detections from MIN_SCORE to this score. The last bins take the rest.
+LOGIT: Final = 32.0
+TOP_SCORE: Final = 0.999
+#: COCO's overlaps from 0.5 to 0.95, and the recalls at which it takes the precision.
+OVERLAPS: Final = 10
+RECALLS: Final = np.linspace(0, 1, 101)
+#: The detections in a bin are taken to be spread evenly over this many scores.
+SCORES_IN_BIN: Final = 16
+#: A smaller variance is only the rounding of the sums.
+NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
+
+
+class Sample:
+    """A model's answers for a site's test set, in the forms that the parts count. Padding is left out.
+
+    `measure` computes the metrics that a Keras task defines as functions.
+    """
+
+    def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None) -> None:
+        self._measure, self._tested, self.spec = measure, tested, spec
+        kept = slice(None) if tested.counted is None else tested.counted
+        self.labels, self.answers = tested.labels[kept], tested.answers[kept]
+        #: The weight of a site's mean: its examples, or their steps that count.
+        self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
+
+    @cached_property
+    def classes(self) -> Answers:
+        """Return the answers in the format of the class metrics."""
+        return answers_of(self.spec.kind, self.labels, self.answers)
+
+    @cached_property
+    def matches(self) -> dict[int, Matches]:
+        """Return a detector's detections by class."""
+        return matches_of(detections_in(self.spec, self.answers), self.labels, self.spec.labels)
+
+    def mean(self, metric: str) -> float:
+        """Return the site's own value of a metric."""
+        if metric == "loss":
+            return self._tested.loss
+        if metric in self.spec.own_metrics:
+            return self._own[metric]
+        return measured(self.spec.kind, [metric], self.labels, self.answers)[metric]
+
+    @cached_property
+    def _own(self) -> dict[str, float]:
+        tested = self._tested
+        return {} if self._measure is None else self._measure(tested.labels, tested.answers, tested.counted)
+
+
+@dataclass(frozen=True)
+class Part:
+    """`fixed` numbers and some `histograms` in a tally. `count` returns them for a number of bins. Metrics share parts of one `name`."""
+
+    name: str
+    count: Callable[[Sample, int], Array]
+    fixed: int = 0
+    histograms: int = 0
+    #: The position from which its numbers are the digits of wide sums.
+    digits_from: int | None = None
+
+    def added(self, one: Counts, other: Counts) -> Counts:
+        """Return the part for the examples of both, with digits as small as those of each.
+
+        Raises:
+            OverflowError: a sum is too large.
+        """
+        total = one + other
+        if self.digits_from is not None:
+            total[self.digits_from :] = encode_digits(decode_digits(total[self.digits_from :]))
+        return total
+
+    def size(self, bins: int) -> int:
+        """Return its length in a tally."""
+        return self.fixed + self.histograms * bins
+
+
+#: Returns a metric for a part's sums, the rows of all sites, and `only_defined`. NaN: it is undefined.
+Formula = Callable[[Counts, int, bool], float]
+
+
+def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
+    """Return what sites count for a metric, and its formula."""
+    if metric in spec.evaluated:  # a value, without answers to count
+        return _mean_part(metric), _mean
+    name, width = SHORT_METRICS.get(metric, metric), len(spec.labels)
+    first = int(spec.kind == "classification" and width == 2)  # see `Answers.counted`
+    foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
+    by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
+    pooled = Part("pooled labels", _count_pooled, 4)
+    moments = Part("moments", _count_moments, 5 * WIDTH * width, digits_from=0)
+    ranks = Part("pooled ranks", lambda sample, bins: _count_ranks(sample.classes.pooled, bins), histograms=2)
+    recipes: dict[str, tuple[Part, Formula]] = {
+        **{one: (by_label, partial(_share, of_truth, slice(first, None), 0)) for one, of_truth in SHARES.items()},
+        **{f"micro_{one}": (pooled, partial(_share, of_truth, slice(None), 1)) for one, of_truth in SHARES.items()},
+        **{cell: (pooled, partial(_cell, factors)) for cell, factors in CELLS.items()},
+        **{one: (moments, partial(_of_moments, one)) for one in OF_VARIANCE},
+        "balanced_accuracy": (by_label, lambda sums, *_: mean_recall(sums.reshape(3, -1))),
+        "mean_io_u": (by_label, lambda sums, *_: overlap_of(sums.reshape(3, -1))),
+        "dice": (by_label, partial(_share, SHARES["f1_score"], foreground, 0)),
+        "iou": (by_label, partial(_overlap, foreground)),
+        "auc": (
+            Part("ranks", lambda sample, bins: _count_ranks(sample.classes, bins), histograms=2 * (width - first)),
+            partial(_auc, width - first),
+        ),
+        "micro_auc": (ranks, partial(_auc, 1)),
+        "pr_auc": (ranks, _pr_auc),
+        "root_mean_squared_error": (_mean_part("mean_squared_error"), lambda *sums: float(np.sqrt(_mean(*sums)))),
+    }
+    for one, overlaps in (("ap50", 1), ("ap", OVERLAPS)):
+        part = Part(one, partial(_count_detections, overlaps), width, 2 * overlaps * width)
+        recipes[one] = part, partial(_average_precision, overlaps, width)
+    return recipes.get(name) or (_mean_part(name), _mean)
+
+
+def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
+    """Return the counts for a detector's constant box, in about `room` numbers, and the formula of its AP50."""
+    classes = len(spec.labels)
+    boxes = grid_boxes(room // classes - 1)
+    part = Part(CONSTANT_AP50, lambda sample, _: count_hits(sample.labels, classes, boxes), classes * (1 + len(boxes)))
+    return part, lambda sums, images, _: best_constant(sums.reshape(classes, -1), images)
+
+
+# --- means over examples ------------------------------------------------------------------------------------------
+
+
+def _mean_part(metric: str) -> Part:
+    return Part(metric, partial(_count_mean, metric), 1 + WIDTH, digits_from=1)
+
+
+def _count_mean(metric: str, sample: Sample, _: int) -> Counts:
+    return counted_mean(sample.mean(metric), sample.rows)
+
+
+def counted_mean(mean: float, rows: int) -> Counts:
+    """Return 0 and a metric's sum over the rows; or 1 and zeros, if it is not a number or too large."""
+    total = mean * rows
+    is_number = abs(total) < LARGEST
+    return np.array([not is_number, *encode_digits([Fraction(total if is_number else 0)])], np.int64)
+
+
+def _mean(sums: Counts, rows: int, _: bool) -> float:
+    return math.nan if sums[0] else float(decode_digits(sums[1:])[0] / rows)
+
+
+# --- counts of predictions ----------------------------------------------------------------------------------------
+
+
+def _count_pooled(sample: Sample, _: int) -> Counts:
+    pooled = sample.classes.pooled
+    return np.array([len(pooled.given), *pooled.counts[:, 0]], np.int64)
+
+
+def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: int, only_defined: bool) -> float:
+    return share_of(sums[begin:].reshape(3, -1)[:, counted], of_truth=of_truth, only_defined=only_defined)
+
+
+def _overlap(counted: slice, sums: Counts, _: int, only_defined: bool) -> float:
+    return overlap_of(sums.reshape(3, -1)[:, counted], only_defined=only_defined)
+
+
+def _cell(factors: tuple[int, ...], sums: Counts, *_: int) -> float:
+    return float(sums @ factors)
+
+
+# --- variances ----------------------------------------------------------------------------------------------------
+
+
+def _count_moments(sample: Sample, _: int) -> Counts:
+    """Return for each number the sums of t, t², of the errors e, e², and of t e."""
+    truth, predicted = numbers_of(
+        sample.labels, sample.answers, None if sample.spec.kind == "regression" else sample.classes
+    )
+    return encode_digits(
+        total
+        for t, e in zip(truth.T, (predicted - truth).T, strict=True)
+        for total in (
+            compute_sum(t),
+            compute_sum_of_products(t, t),
+            compute_sum(e),
+            compute_sum_of_products(e, e),
+            compute_sum_of_products(t, e),
+        )
+    )
+
+
+def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
+    """Return the errors of each predicted number, from the sums of the part `moments`."""
+    errors = []
+    for own in sums.reshape(-1, 5 * WIDTH):
+        t, tt, e, ee, _ = (total / rows for total in decode_digits(own))
+        variance = tt - t * t if tt - t * t > NO_VARIANCE else 0
+        errors.append(
+            NumberErrors(
+                mean=float(t), deviation=math.sqrt(variance), rmse=math.sqrt(max(float(ee), 0.0)), bias=float(e)
+            )
+        )
+    return errors
+
+
+def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> float:
+    """Return R² or a correlation (`edgetrain.models.runtime.metrics.number_metrics`), averaged over the numbers."""
+    values = []
+    for own in sums.reshape(-1, 5 * WIDTH):
+        t, tt, e, ee, te = (total / rows for total in decode_digits(own))
+        true = tt - t * t if tt - t * t > NO_VARIANCE else Fraction(0)
+        both = true + te - t * e
+        predicted = max(2 * both - true + ee - e * e, Fraction(0))
+        if only_defined and not true:
+            return math.nan
+        if metric == "r2_score":
+            values.append(float(1 - ee / true) if true else float(not ee))
+        elif metric == "pearson_correlation":
+            values.append(max(-1, min(1, both / math.sqrt(true * predicted))) if true and predicted else 0.0)
+        else:
+            values.append(float(2 * both / (true + predicted + e * e)) if true else 0.0)
+    return float(np.mean(values))
+
+
+# --- histograms of scores -----------------------------------------------------------------------------------------
+
+
+def _bins_of(values: Array, low: float, high: float, bins: int) -> Array:
+    """Return each value's bin, counted from the highest values."""
+    return np.clip((high - values) / (high - low) * bins, 0, bins - 1).astype(np.int64)
+
+
+def _count_ranks(answers: Answers, bins: int) -> Counts:
+    """Return [labels, 2, bins]: the scores of the examples with and without each label. Bins are narrowest at a probability of 1/2."""
+    chances = answers.log_chances[:, answers.counted]
+    with np.errstate(divide="ignore"):  # the logit of a certain class is infinite
+        logits = chances - np.log(-np.expm1(chances)) if answers.is_exclusive else answers.logits
+    places = _bins_of(np.arcsinh(logits), -math.asinh(LOGIT), math.asinh(LOGIT), bins)
+    histograms = 2 * np.arange(chances.shape[1]) + ~answers.truth[:, answers.counted]
+    return np.bincount((histograms * bins + places).reshape(-1), minlength=2 * chances.shape[1] * bins)
+
+
+def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
+    """Return the AUC; the examples in a bin count as having equal scores."""
+    areas = [
+        float(lacks @ (has.cumsum() - has / 2) / (has.sum() * lacks.sum()))
+        for has, lacks in sums.reshape(labels, 2, -1).astype(np.float64)
+        if has.any() and lacks.any()
+    ]
+    return mean_of(areas, 0.5, only_defined=only_defined)
+
+
+def _pr_auc(sums: Counts, _: int, only_defined: bool) -> float:
+    has, lacks = sums.reshape(2, -1)
+    return mean_of([has @ _precisions(has, lacks) / has.sum()] if has.any() else [], 0.0, only_defined=only_defined)
+
+
+def _precisions(right: Counts, wrong: Counts) -> Array:
+    """Return the precision down to each bin."""
+    return np.asarray(right.cumsum() / np.maximum((right + wrong).cumsum(), 1))
+
+
+def _count_detections(overlaps: int, sample: Sample, bins: int) -> Counts:
+    """Return the objects of each class, then [classes, overlaps, 2, bins]: the scores of right and of wrong detections."""
+    objects = np.zeros(len(sample.spec.labels), np.int64)
+    counts = np.zeros((len(objects), overlaps, 2, bins), np.int64)
+    for label, found in sample.matches.items():
+        scores = np.minimum(found.scores, TOP_SCORE)
+        places = _bins_of(_logit(scores), float(_logit(MIN_SCORE)), float(_logit(TOP_SCORE)), bins)
+        objects[label] = found.objects
+        for overlap in range(overlaps):
+            counts[label, overlap] = [
+                np.bincount(places[kind[overlap]], minlength=bins) for kind in (found.right, found.wrong)
+            ]
+    return np.concatenate([objects, counts.reshape(-1)])
+
+
+def score_counts_of(sums: Counts, classes: int, images: int) -> ScoreCounts:
+    """Return the detections of all classes by their scores, from the sums of the part `ap50`."""
+    right, wrong = np.maximum(sums[classes:], 0).reshape(classes, 2, -1).sum(0, np.float64).repeat(SCORES_IN_BIN, 1)
+    edges = np.linspace(_logit(TOP_SCORE), _logit(MIN_SCORE), len(right) + 1)
+    scores = 1 / (1 + np.exp(-(edges[1:] + edges[:-1]) / 2))
+    return ScoreCounts(scores, right / SCORES_IN_BIN, wrong / SCORES_IN_BIN, int(sums[:classes].sum()), images)
+
+
+def class_counts_of(sums: Counts, classes: int, images: int) -> dict[int, ScoreCounts]:
+    """Return the detections of each class by their scores, from the same sums."""
+    histograms = sums[classes:].reshape(classes, -1)
+    return {label: score_counts_of(np.append(sums[label], own), 1, images) for label, own in enumerate(histograms)}
+
+
+def _logit(scores: Array | float) -> Array:
+    return np.asarray(np.log(scores) - np.log1p(-scores))
+
+
+def _average_precision(overlaps: int, classes: int, sums: Counts, _: int, only_defined: bool) -> float:
+    """Return COCO's average precision: at each recall, the best precision at this or a higher one."""
+    values = []
+    for objects, own in zip(sums[:classes], sums[classes:].reshape(classes, overlaps, 2, -1), strict=True):
+        for right, wrong in own if objects else ():
+            best = np.maximum.accumulate(_precisions(right, wrong)[::-1])[::-1]
+            values.append(np.append(best, 0)[np.searchsorted(right.cumsum() / objects, RECALLS)].mean())
+    return mean_of(values, 0.0, only_defined=only_defined)

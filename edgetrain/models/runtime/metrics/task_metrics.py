@@ -1,0 +1,89 @@
+"""Compute a task's metrics for a model's output."""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import SHORT_METRICS, Kind
+from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS, Answers
+from edgetrain.models.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE
+
+#: The usual loss of each kind of task.
+LOSS_OF_KIND: Final[dict[Kind, str]] = {
+    "classification": "softmax_cross_entropy",
+    "multilabel": "binary_crossentropy",
+    "regression": "mean_squared_error",
+    "detection": "centres",
+}
+
+
+def can_measure(kind: Kind, metric: str) -> bool:
+    """Return whether a Keras metric is defined for this kind of task."""
+    name = SHORT_METRICS.get(metric, metric)
+    return name in NUMBER_METRICS or (kind != "regression" and name in CLASS_METRICS)
+
+
+def measured(
+    kind: Kind, metrics: Iterable[str], labels: Array, answers: Array, *, only_defined: bool = False
+) -> dict[str, float]:
+    """Return the value of each metric.
+
+    `answers` are [examples, ..., n]. `labels` are [examples, ...] with class numbers, or [examples, ..., n] with one value for each label.
+    Steps count as examples. For metrics of numbers, classes are converted into probabilities. With `only_defined`, a metric that would
+    divide by 0 is left out, and so is such a class in a mean over classes. Otherwise they count as 0, and an AUC as 0.5.
+    """
+    answered = None if kind == "regression" else replace(answers_of(kind, labels, answers), only_defined=only_defined)
+    values = {}
+    for name in metrics:
+        full = SHORT_METRICS.get(name, name)
+        if answered is not None and full in CLASS_METRICS:
+            values[name] = CLASS_METRICS[full](answered)
+            continue
+        truth, predicted = numbers_of(labels, answers, answered)
+        if not only_defined or full not in OF_VARIANCE or np.ptp(truth, axis=0).all():
+            values[name] = NUMBER_METRICS[full](truth, predicted)
+    return {name: value for name, value in values.items() if not (only_defined and math.isnan(value))}
+
+
+def accuracy_by_label(kind: Kind, names: Sequence[str], labels: Array, answers: Array) -> dict[str, float]:
+    """Return the accuracy for each class or label; an empty mapping if numbers are learned.
+
+    For a class it is the fraction of its examples that are classified correctly, for a label the fraction of examples for which it is
+    correct.
+    """
+    if kind == "regression":
+        return {}
+    answered = answers_of(kind, labels, answers)
+    right = answered.chosen == answered.truth
+    counted = answered.truth if answered.is_exclusive else np.ones_like(answered.truth)
+    return {
+        name: float(right[of, i].mean()) for i, (name, of) in enumerate(zip(names, counted.T, strict=True)) if of.any()
+    }
+
+
+def is_single_logit(kind: Kind, classes: int, answers: int) -> bool:
+    """Return whether a single logit distinguishes two classes, as a sigmoid does."""
+    return kind == "classification" and (classes, answers) == (2, 1)
+
+
+def answers_of(kind: Kind, labels: Array, answers: Array) -> Answers:
+    """Return labels and logits in the format of the class metrics. A single logit z is equivalent to 0 and z for two classes."""
+    rows = _rows(answers, answers.shape[-1])
+    if kind == "multilabel":
+        return Answers(_rows(labels, answers.shape[-1]), rows)
+    return Answers(labels.reshape(-1), np.hstack([np.zeros_like(rows), rows]) if rows.shape[1] == 1 else rows)
+
+
+def numbers_of(labels: Array, answers: Array, answered: Answers | None) -> tuple[Array, Array]:
+    """Return the true and the predicted values in the format of the number metrics. `answered` is None if numbers are learned."""
+    truth, predicted = (labels, answers) if answered is None else (answered.truth, np.exp(answered.log_chances))
+    width = predicted.shape[-1]
+    return _rows(truth, width).astype(np.float64), _rows(predicted, width).astype(np.float64)
+
+
+def _rows(array: Array, width: int) -> Array:
+    return array.reshape(-1, width)

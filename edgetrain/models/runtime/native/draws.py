@@ -1,0 +1,28 @@
+"""Draw NumPy's uniform numbers in C, which is several times faster. The numbers, and the generator afterwards, are the same."""
+
+import ctypes
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.models.runtime.native.library import Library
+
+#: For fewer numbers, reading and moving the generator's state takes longer than NumPy does.
+FEWEST: Final = 4096
+
+
+def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[np.float32], threads: int = 1) -> None:
+    """Do what `draws.random(dtype=np.float32, out=out)` does, for a contiguous vector."""
+    bits = getattr(draws, "bit_generator", None)
+    if type(bits) is not np.random.PCG64 or len(out) < FEWEST:
+        draws.random(dtype=np.float32, out=out)
+        return
+    state = bits.state
+    first = state["has_uint32"]  # each step gives two numbers, and NumPy may have kept one
+    pairs = (len(out) - first) // 2
+    draws.random(dtype=np.float32, out=out[:first])
+    (high, low), (more_high, more_low) = (divmod(state["state"][name], 2**64) for name in ("state", "inc"))
+    library.draws_fill((ctypes.c_uint64 * 4)(low, high, more_low, more_high), out[first:].ctypes.data, pairs, threads)
+    bits.advance(pairs)
+    draws.random(dtype=np.float32, out=out[first + 2 * pairs :])

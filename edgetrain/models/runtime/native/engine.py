@@ -1,0 +1,233 @@
+"""Run a program's steps with the engine in C."""
+
+import ctypes
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from math import prod
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
+from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.models.runtime.aligned import aligned_zeros
+from edgetrain.models.runtime.frozen_model import UNKNOWN_ID
+from edgetrain.models.runtime.native import structures
+from edgetrain.models.runtime.native.draws import fill_uniform
+from edgetrain.models.runtime.native.layout import LaidStep, laid_out
+from edgetrain.models.runtime.native.library import Library
+from edgetrain.models.runtime.native.structures import ACCUMULATE, DESCEND, MEASURE, STORE, UPDATE
+from edgetrain.models.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
+from edgetrain.models.runtime.steps import Batch, Part, Rule
+
+#: Inference takes more examples at once than a step, up to this many, if all their results fit into this many numbers.
+MAX_INFERRED: Final = 96
+CACHED_NUMBERS: Final = 1 << 17
+#: Threads share the copying of an array with this many numbers.
+COPIED_IN_THREADS: Final = 1 << 16
+
+
+class NativeEngine:
+    """See `edgetrain.models.runtime.engines.Engine`. NumPy owns all memory, so views stay valid after the engine is deleted."""
+
+    name: Final = "native"
+
+    def __init__(
+        self, library: Library, spec: TaskSpec, answer: tuple[int, ...] | None = None, threads: int = 1
+    ) -> None:
+        """Lay out the plan of `spec`. `answer` is the shape of one example's output, by default a vector.
+
+        The engine uses at most `threads` threads, the caller's included. No byte of a result depends on their number.
+
+        Raises:
+            ProgramInvalid: the plan does not match the rest of `spec`, or `answer`.
+            MemoryError: a batch needs more memory than is available.
+            ValueError: `threads` is below 1.
+        """
+        if threads < 1:
+            raise ValueError(f"threads is {threads}: expected at least 1")
+        steps = laid_out(spec)
+        last = steps[-1].shapes.result
+        if answer is not None and prod(answer) != last.size:
+            raise ProgramInvalid(f"the plan in task.json ends with {last}: the program's output is {list(answer)}")
+        self._library, self._batch, self._label = library, spec.program_batch, spec.y[0].name
+        self._room = room = _room(steps, spec)
+        self._about = about = structures.described(steps, spec, room, threads)
+        size = library.network_bytes(ctypes.byref(about))
+        if size <= 0:
+            raise MemoryError(f"no memory for a network of {len(steps)} steps")
+        self._memory = aligned_zeros((size,), np.uint8)
+        self._at = ctypes.c_void_p(self._memory.ctypes.data)
+        addresses = (ctypes.c_void_p * (4 + len(steps)))()
+        library.network_make(self._at, ctypes.byref(about), addresses)
+        labels, factors, noise, x, *results = (address or 0 for address in addresses)
+        self._x, self._y = self._view(x, room, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
+        self._factors, self._noise = self._view(factors, self._batch, about.factor_size), self._view(noise, spec.noise)
+        self._answer = self._view(results[-1], room, *(answer or (last.size,)))
+        for laid, result in zip(steps, results, strict=True):
+            if laid.step.operator == "constant":
+                self._view(result, room, laid.shapes.result.size)[...] = laid.step.values
+        pairs = list(zip(about.weights[: len(spec.weights)], spec.weights, strict=True))
+        self._weights = [self._view(own.values, *tensor.shape) for own, tensor in pairs]
+        self._gradients = [self._view(own.gradient, *tensor.shape) for own, tensor in pairs]
+        self._has_statistics = bool(spec.statistics)
+        self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
+        self._rule, self._rule_in_c = Rule(), about.rule.contents
+        self._copies = list[Array]()
+
+    def weight(self, place: int) -> Float32:
+        """See `Engine`."""
+        return self._weights[place]
+
+    def set_weights(self, weights: Sequence[Float32]) -> None:
+        """See `Engine`."""
+        for own, new in zip(self._weights, weights, strict=True):
+            self._copy(own, new)
+
+    def copied_weights(self) -> list[Float32]:
+        """See `Engine`."""
+        return [self._copy(np.empty_like(own), own) for own in self._weights]
+
+    def gradient(self, place: int) -> Float32:
+        """See `Engine`."""
+        return self._gradients[place]
+
+    def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        return self._learn(self._fill(x, y, draws), STORE, learning_rate)
+
+    def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        return self._learn(self._fill(x, y, draws), MEASURE, 0.0)
+
+    def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
+        """See `Engine`."""
+        return (self.loss(x, y, draws) for x, y in parts)
+
+    @contextmanager
+    def following(self, rule: Rule) -> Iterator[None]:
+        """See `Engine`."""
+        arrays = rule.arrays()
+        for (place, name), array in arrays.items():
+            if array.dtype != np.float32 or not array.flags.c_contiguous or array.size != self._weights[place].size:
+                raise DataInvalid(
+                    f"{name} of weight {place} is {array.dtype} {list(array.shape)}: expected the weight's format"
+                )
+        try:
+            self._follow(rule, {key: array.ctypes.data for key, array in arrays.items()})
+            yield
+        finally:
+            self._follow(Rule(), dict.fromkeys(arrays))
+
+    def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block, and never stored."""
+        rule = self._rule
+        if batch.size <= self._batch and rule.is_plain:
+            return self._learn(self._fill(*batch.part(slice(None)), draws), DESCEND, -learning_rate)
+        self._set_rate(learning_rate)
+        if batch.size <= self._batch and rule.clip_norm is None:
+            return self._learn(self._fill(*batch.part(slice(None)), draws), UPDATE, 1.0)
+        loss = 0.0
+        for number, (x, y) in enumerate(batch.parts(self._batch)):
+            share = len(x) / batch.size
+            loss += share * self._learn(self._fill(x, y, draws), ACCUMULATE if number else STORE, share, share)
+        self._library.network_update(self._at)
+        return loss
+
+    def private_step(
+        self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
+    ) -> None:
+        """See `Engine`."""
+        if self._has_statistics:
+            raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
+        self._make_copies()
+        total = noisy.noise(self._about.threads)
+        for x, y in batch.parts(self._batch):
+            self._library.private_add(
+                self._at, self._fill(x, y, draws), noisy.clip_norm, CLIPPED_UNITS, total.ctypes.data
+            )
+            self._check_ids()
+        self._set_rate(learning_rate)
+        self._library.private_update(self._at, total.ctypes.data, noisy.unit)
+
+    def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
+        """See `Engine`."""
+        self.set_weights(weights)
+        answers = np.empty((len(x), *self._answer.shape[1:]), np.float32)
+        for begin in range(0, len(x), self._room):
+            part = x[begin : begin + self._room]
+            self._copy(self._x[: len(part)], part)
+            self._library.network_answer(self._at, len(part))
+            answers[begin : begin + len(part)] = self._answer[: len(part)]
+        self._check_ids()
+        return answers
+
+    def _make_copies(self) -> None:
+        """Give each thread a network for single examples, if DP-SGD needs them and they do not exist yet."""
+        if not self._library.private_needs_copies(self._at):
+            return
+        for thread in range(len(self._copies), self._about.threads):
+            size = self._library.network_copy_bytes(self._at)
+            if size <= 0:
+                raise MemoryError("no memory for a copy of the network")
+            self._copies.append(aligned_zeros((size,), np.uint8))
+            self._library.network_make_copy(self._at, thread, self._copies[-1].ctypes.data)
+
+    def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
+        for (place, name), address in addresses.items():
+            setattr(self._about.weights[place], name, address)
+        self._rule, own, settings = rule, self._rule_in_c, {} if rule.optimizer is None else rule.optimizer.settings
+        own.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
+        own.pull, own.longest = rule.proximal_mu, rule.clip_norm or 0
+        own.momentum, own.nesterov = settings.get("momentum", 0), bool(settings.get("nesterov"))
+        own.first_share, own.second_share = 1 - settings.get("beta_1", 0), 1 - settings.get("beta_2", 0)
+        own.epsilon = settings.get("optimizer_epsilon", 0)
+
+    def _set_rate(self, learning_rate: float) -> None:
+        optimizer = self._rule.optimizer
+        self._rule_in_c.rate = learning_rate if optimizer is None else optimizer.next_rate(learning_rate)
+        self._rule_in_c.shrink = self._rule.weight_decay * learning_rate
+
+    def _fill(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> int:
+        """Write the examples, and return their number. Random numbers are drawn for a whole batch, as for LiteRT."""
+        count = len(x)
+        self._copy(self._x[:count], x)
+        self._y[:count] = y[self._label].reshape(count, -1)
+        if self._factors.size:
+            self._factors[:count] = y[SAMPLE_WEIGHT].reshape(count, -1)
+        if self._noise.size:
+            fill_uniform(self._library, draws, self._noise, self._about.threads)
+        return count
+
+    def _copy(self, to: Float32, given: Array) -> Float32:
+        """Do `to[...] = given` for a contiguous array, and return it."""
+        if (
+            to.size >= COPIED_IN_THREADS
+            and self._about.threads > 1
+            and (given.shape, given.dtype, given.flags.c_contiguous) == (to.shape, to.dtype, True)
+            and not np.may_share_memory(to, given)
+        ):
+            self._library.network_move(self._at, to.ctypes.data, given.ctypes.data, to.size)
+        else:
+            to[...] = given
+        return to
+
+    def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:
+        loss: float = self._library.network_learn(self._at, count, mode, rate, share)
+        self._check_ids()
+        return loss
+
+    def _check_ids(self) -> None:
+        if self._has_ids and self._library.network_had_unknown_id(self._at):
+            raise DataInvalid(UNKNOWN_ID)
+
+    def _view(self, address: int, *shape: int) -> Float32:
+        begin = address - self._memory.ctypes.data
+        return self._memory[begin : begin + 4 * prod(shape)].view(np.float32).reshape(shape)
+
+
+def _room(steps: Sequence[LaidStep], spec: TaskSpec) -> int:
+    """Return the batch size to allocate. Small networks infer faster in batches that are larger than a step's."""
+    numbers = spec.seen.size + sum(max(laid.shapes.result.size, laid.shapes.largest) for laid in steps)
+    return max(spec.program_batch, min(MAX_INFERRED, CACHED_NUMBERS // numbers))

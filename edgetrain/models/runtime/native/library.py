@@ -1,0 +1,101 @@
+"""Find and load the engine built for this machine, and declare its functions for ctypes."""
+
+import ctypes
+import platform
+import sys
+import warnings
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+
+#: Output folder of `build.py`; wheels and the functions' layer have the libraries here too.
+FOLDER: Final = Path(__file__).parent / "libraries"
+#: Python's name of a machine -> ours.
+MACHINES: Final = {"x86_64": "x86_64", "amd64": "x86_64", "aarch64": "arm64", "arm64": "arm64"}
+SYSTEMS: Final = {"linux": "linux", "darwin": "macos"}
+
+
+class LibraryOutdated(OSError):
+    """The library was built from other sources than this version's."""
+
+
+class Library:
+    """The functions of one build."""
+
+    def __init__(self, path: Path) -> None:
+        """Load `path`.
+
+        Raises:
+            OSError: it is not a library for this machine.
+            LibraryOutdated: it was built from other sources.
+        """
+        # The build of a wheel imports this module, and has none of Edgetrain's dependencies.
+        from edgetrain.models.runtime.native.structures import FORMAT, Description
+
+        loaded = ctypes.CDLL(str(path))
+        level = loaded.processor_level() if hasattr(loaded, "processor_level") else None
+        if level == 0:
+            raise OSError("this processor has no AVX2")
+        suffix = "" if level is None else f"_v{level}"
+        pointer, description = ctypes.c_void_p, ctypes.POINTER(Description)
+
+        def function(name: str, result: Any, *arguments: Any) -> Any:
+            try:
+                exported = getattr(loaded, name + suffix)
+            except AttributeError as error:
+                raise LibraryOutdated(f"{path} has no {name}") from error
+            exported.restype, exported.argtypes = result, arguments
+            return exported
+
+        number, single, whole, small = ctypes.c_double, ctypes.c_float, ctypes.c_int64, ctypes.c_int
+        if function("network_format", whole)() != FORMAT:
+            raise LibraryOutdated(f"{path} has another format")
+        self.network_bytes = function("network_bytes", whole, description)
+        self.network_make = function("network_make", None, pointer, description, ctypes.POINTER(pointer))
+        self.network_copy_bytes = function("network_copy_bytes", whole, pointer)
+        self.network_make_copy = function("network_make_copy", None, pointer, small, pointer)
+        self.network_splits = function("network_splits", whole, pointer, small)
+        self.network_answer = function("network_answer", None, pointer, small)
+        self.network_learn = function("network_learn", number, pointer, small, small, single, single)
+        self.network_move = function("network_move", None, pointer, pointer, pointer, whole)
+        self.network_update = function("network_update", None, pointer)
+        self.network_had_unknown_id = function("network_had_unknown_id", small, pointer)
+        self.private_needs_copies = function("private_needs_copies", small, pointer)
+        self.private_add = function("private_add", None, pointer, small, number, number, pointer)
+        self.private_update = function("private_update", None, pointer, pointer, number)
+        self.draws_fill = function("draws_fill", None, pointer, pointer, whole, small)
+        self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole, small)
+        self.threads_helped = function("threads_helped", whole)
+        self.sums_add = function("sums_add", small, pointer, pointer, whole, number, single, number)
+        self.trees_walk = function("trees_walk", None, *[pointer] * 7, *[whole] * 5)
+        self.trees_add = function("trees_add", None, *[pointer] * 10, *[whole] * 4)
+
+
+def file_name(system: str, machine: str) -> str:
+    """Return the file name of the library for a system and a machine."""
+    return f"engine-{system}-{machine}.{'dylib' if system == 'macos' else 'so'}"
+
+
+def library_file() -> Path | None:
+    """Return the path of this machine's library, which may not exist; None if the machine is not supported."""
+    system, machine = SYSTEMS.get(sys.platform), MACHINES.get(platform.machine().lower())
+    return None if system is None or machine is None else FOLDER / file_name(system, machine)
+
+
+@cache
+def load_library() -> Library | None:
+    """Load this machine's library, once. Return None if it is missing or cannot run here: programs then run in LiteRT.
+
+    Warns if the library is from another version of the sources, as after `git pull`.
+    """
+    path = library_file()
+    if path is None or not path.is_file():
+        return None
+    try:
+        return Library(path)
+    except LibraryOutdated as error:
+        words = f"the engine in C is from another version ({error}): training is slower until `make install` builds it again"
+        warnings.warn(words, stacklevel=2)
+        return None
+    except OSError:
+        return None

@@ -1,0 +1,131 @@
+"""The structures of `source/network.h` that Python fills."""
+
+import ctypes
+from collections.abc import Sequence
+from math import inf, prod
+from typing import Any, Final, get_args
+
+from edgetrain.contracts import PlannedOperator, TaskSpec
+from edgetrain.contracts.plans import MAX_SOURCES, CellKind, PlannedActivation, PlannedCell
+from edgetrain.models.runtime.native.layout import LOSSES, LaidStep
+
+#: In the order of their numbers in C.
+OPERATORS: Final = (
+    *("convolution", "depthwise", "dense", "max_pooling", "average_pooling", "activation", "rescaling", "upsampling"),
+    *("add", "multiply", "concatenate", "crop", "dropout", "batch_normalization", "group_normalization"),
+    *("layer_normalization", "attention", "embedding", "parameter", "constant", "recurrent"),
+)
+ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
+OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
+#: What a pass does with gradients.
+DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
+MAX_THREADS: Final = 32
+#: Work counts this many times when C decides whether to split it. Tests raise it, so that small networks are split too.
+MAGNIFIED: Final = 1
+
+
+def _fields(kind: Any, names: str) -> list[tuple[str, Any]]:
+    return [(name, kind) for name in names.split()]
+
+
+class Step(ctypes.Structure):
+    """The struct `Step`."""
+
+    _fields_ = (
+        *_fields(ctypes.c_int32, "operator source_count"),
+        ("sources", ctypes.c_int32 * MAX_SOURCES),
+        *_fields(ctypes.c_int32 * 3, "first other computed out"),
+        *_fields(ctypes.c_int32 * 8, "window pool"),
+        *_fields(ctypes.c_int32, "weight bias mean variance activation groups causal first_channel"),
+        *_fields(ctypes.c_float, "leak cap scale offset rate epsilon momentum"),
+        ("noise", ctypes.c_int64),
+        ("recurrent", ctypes.c_int32),
+        ("cell", ctypes.c_int32 * len(PlannedCell.model_fields)),
+    )
+
+
+class Weight(ctypes.Structure):
+    """The struct `Weight`."""
+
+    _fields_ = (
+        ("size", ctypes.c_int64),
+        *_fields(ctypes.c_float, "l1 l2"),
+        ("is_statistic", ctypes.c_int64),
+        *_fields(ctypes.c_void_p, "values gradient anchor constant first second"),
+    )
+
+
+class Rule(ctypes.Structure):
+    """The struct `Rule`."""
+
+    _fields_ = (
+        *_fields(ctypes.c_int32, "optimizer nesterov"),
+        *_fields(ctypes.c_float, "rate shrink pull longest momentum first_share second_share epsilon"),
+    )
+
+
+class Description(ctypes.Structure):
+    """The struct `Description`."""
+
+    _fields_ = (
+        ("steps", ctypes.POINTER(Step)),
+        ("weights", ctypes.POINTER(Weight)),
+        ("rule", ctypes.POINTER(Rule)),
+        *_fields(ctypes.c_int64, "input_size label_size factor_size noise_size"),
+        *_fields(ctypes.c_int32, "step_count weight_count batch loss threads magnified"),
+    )
+
+
+#: What `network_format` returns if the library has the same structures.
+FORMAT: Final = sum(1000**i * ctypes.sizeof(one) for i, one in enumerate((Description, Rule, Weight, Step)))
+
+
+def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: int = 1) -> Description:
+    """Return the description of a plan's steps, for `batch` examples. It keeps the arrays to which it points alive."""
+    weights = (Weight * len(spec.weights))(
+        *(Weight(one.size, 0, 0, one.name in spec.statistics) for one in spec.weights)
+    )
+    for laid in steps:
+        for weight, factors in zip(laid.step.weights, laid.step.penalties, strict=False):
+            weights[weight].l1, weights[weight].l2 = factors
+    sizes = spec.seen.size, spec.y[0].size, prod(spec.steps) * spec.weighted, spec.noise
+    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss), min(threads, MAX_THREADS), MAGNIFIED
+    return Description((Step * len(steps))(*map(_in_c, steps)), weights, ctypes.pointer(Rule()), *sizes, *counts)
+
+
+def _in_c(laid: LaidStep) -> Step:
+    step, shapes = laid.step, laid.shapes
+    is_activation = step.operator in ("relu", "sigmoid")
+    activation = step.operator if is_activation else "relu" if step.relu else step.activation
+    first, other, *_ = (*laid.images, shapes.result, shapes.result)
+    learned, statistics = step.weights, (-1, -1)
+    if step.operator == "batch_normalization":
+        learned, statistics = step.weights[:-2], (step.weights[-2], step.weights[-1])
+    recurrent = -1
+    if step.operator == "recurrent":
+        learned, recurrent = step.weights[::2], step.weights[1]
+    missing_scale = [-1] if step.unscaled else []
+    weight, bias, *_ = (*missing_scale, *learned, -1, -1)
+    pool = (1, 1) if shapes.computed is None else step.size
+    return Step(
+        OPERATORS.index("activation" if is_activation else _operator(laid)),
+        len(laid.sources),
+        laid.sources,
+        *map(tuple, (first, other, shapes.computed or shapes.result, shapes.result, shapes.window)),
+        (*pool, *pool, 0, 0, 1, 1),
+        *(weight, bias, *statistics, ACTIVATIONS.index(activation), step.groups, step.causal, step.start[2]),
+        *(step.leak, step.cap or inf, step.scale, step.offset, step.rate, step.epsilon, step.momentum, laid.noise),
+        *(recurrent, () if step.cell is None else _cell_in_c(step.cell)),
+    )
+
+
+def _cell_in_c(cell: PlannedCell) -> tuple[int, ...]:
+    curves = (ACTIVATIONS.index(None if name == "linear" else name) for name in (cell.activation, cell.gate_activation))
+    return get_args(CellKind).index(cell.kind), *curves, cell.backwards, cell.sequences, cell.flipped, cell.zeroed
+
+
+def _operator(laid: LaidStep) -> PlannedOperator:
+    """Return the operator that C uses: a convolution of one pixel with a kernel of one pixel is a dense layer."""
+    if laid.step.operator not in ("pointwise", "convolution"):
+        return laid.step.operator
+    return "dense" if laid.images[0][:2] == laid.shapes.window[:2] == (1, 1) else "convolution"

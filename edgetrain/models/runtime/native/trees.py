@@ -1,0 +1,54 @@
+"""Walk a forest and fill its histograms in C."""
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
+from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.learners.trees.kernels import Kernels
+from edgetrain.federated.learners.trees.plan import Plan
+from edgetrain.models.runtime.native.library import load_library
+
+
+class NativeKernels(Kernels):
+    """Uses NumPy if this machine has no library. Both compute the same bits."""
+
+    def __init__(self, forest: Forest, is_category: Array) -> None:
+        super().__init__(forest, is_category)
+        self._library = load_library()
+        rules = np.where(forest.subset > 0, forest.subset * forest.subsets.shape[1], forest.missing_right)
+        self._nodes = np.stack([forest.feature, forest.threshold.view(np.int32), forest.left, rules], 1, dtype=np.int32)
+
+    def walk(self, roots: Array, values: Float32, scores: Float64) -> Array:
+        """See `Kernels`."""
+        if self._library is None:
+            return super().walk(roots, values, scores)
+        reached = np.empty((len(roots), len(values)), np.int32)
+        is_plain = len(self.forest.subsets) == 1 and not np.isnan(values.min())
+        arrays = self._nodes, self.forest.subsets, self.forest.value, roots, values, scores, reached
+        self._library.trees_walk(
+            *(one.ctypes.data for one in arrays), len(roots), *values.shape, scores.shape[1], is_plain
+        )
+        return reached
+
+    def add_terms(self, plan: Plan, reached: Array, values: Float32, terms: Int64, sums: Int64) -> None:
+        """See `Kernels`."""
+        if self._library is None:
+            super().add_terms(plan, reached, values, terms, sums)
+            return
+        places, outputs = np.zeros(len(self._nodes), np.int32), len(self.forest.bias)
+        places[plan.leaves] = np.arange(len(plan.leaves))
+        firsts = np.append(0, plan.histograms).cumsum(dtype=np.int32)
+        fields = plan.feature, plan.bins.cumsum() - plan.bins, plan.bins - 1, self.is_category[plan.feature]
+        histograms = np.stack(fields, 1, dtype=np.int32)
+        arrays = (
+            places,
+            firsts,
+            histograms,
+            plan.edges,
+            plan.scores,
+            reached,
+            values,
+            terms,
+            *plan.divide_sums(sums, outputs),
+        )
+        self._library.trees_add(*(one.ctypes.data for one in arrays), len(reached), *values.shape, outputs)

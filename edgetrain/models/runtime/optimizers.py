@@ -1,0 +1,130 @@
+"""The clients' optimisers, with the equations of Keras's.
+
+With `weight_decay`, each of them first shrinks the weights: w <- w - w weight_decay lr. That makes Adam AdamW (I. Loshchilov, F. Hutter:
+"Decoupled Weight Decay Regularization", ICLR 2019).
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Mapping, Sequence
+from math import sqrt
+from typing import ClassVar
+
+import numpy as np
+
+from edgetrain.common.array_types import Float32
+from edgetrain.contracts import OPTIMIZERS, ClientSettings
+from edgetrain.models.runtime.aligned import aligned_zeros
+
+
+class Optimizer(ABC):
+    """An optimiser with its state: for each tensor the `first` moment or velocity, and the `second` moment, if it has them.
+
+    The engine in C changes the state itself, and calls only `next_rate`.
+    """
+
+    name: ClassVar[str]
+    first: Sequence[Float32] = ()
+    second: Sequence[Float32] = ()
+
+    def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float]) -> None:
+        self.settings, shapes = settings, list(shapes)
+        if settings.get("momentum") or "beta_1" in settings:
+            self.first = [aligned_zeros(shape, np.float32) for shape in shapes]
+        if "beta_2" in settings:
+            self.second = [aligned_zeros(shape, np.float32) for shape in shapes]
+
+    def next_rate(self, learning_rate: float) -> float:
+        """Count a step, and return its learning rate with the optimiser's corrections."""
+        return learning_rate
+
+    @abstractmethod
+    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
+        """Convert gradients into what is subtracted from the weights, in place. The tensors must have the same order each time."""
+
+
+def optimizer_of(shapes: Iterable[tuple[int, ...]], settings: ClientSettings) -> Optimizer | None:
+    """Return the optimiser before its first step, or None for SGD without momentum, which has no state."""
+    own = settings.of_optimizer
+    if settings.optimizer == "sgd":
+        return Momentum(shapes, own) if own["momentum"] else None
+    return RmsProp(shapes, own) if settings.optimizer == "rmsprop" else Adam(shapes, own)
+
+
+class Momentum(Optimizer):
+    """SGD with momentum: m <- momentum m + lr g. The step is m, or with Nesterov's momentum lr g + momentum m."""
+
+    name = "momentum"
+
+    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
+        """See `Optimizer`."""
+        momentum = np.float32(self.settings["momentum"])
+        for step in gradients:
+            step *= np.float32(learning_rate)
+        for step, velocity in zip(gradients if momentum else (), self.first, strict=True):
+            velocity *= momentum
+            velocity += step
+            step[...] = step + momentum * velocity if self.settings.get("nesterov") else velocity
+
+
+class RmsProp(Momentum):
+    """RMSprop: v <- beta_2 v + (1 - beta_2) g^2. Then g / sqrt(v + epsilon) takes the place of the gradient in `Momentum`."""
+
+    name = "rmsprop"
+
+    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
+        """See `Optimizer`."""
+        for step, square in zip(gradients, self.second, strict=True):
+            square += np.float32(1 - self.settings["beta_2"]) * (step * step - square)
+            step /= np.sqrt(square + np.float32(self.settings["optimizer_epsilon"]))
+        super().step(gradients, learning_rate)
+
+
+class Adam(Optimizer):
+    """D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015), algorithm 1 with the order of section 2.
+
+    With g the gradient of step t = 1, 2, ...:
+
+        m <- m + (1 - beta_1) (g - m),   v <- v + (1 - beta_2) (g^2 - v)
+        w <- w - lr sqrt(1 - beta_2^t) / (1 - beta_1^t) m / (sqrt(v) + epsilon)
+
+    If v continues from `earlier` steps, its t is larger by that number.
+    """
+
+    name = "adam"
+
+    def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float] = OPTIMIZERS["adam"]) -> None:
+        self._beta_1, self._beta_2, self._epsilon = (
+            settings[name] for name in ("beta_1", "beta_2", "optimizer_epsilon")
+        )
+        super().__init__(shapes, settings)
+        self._steps = self._earlier = 0
+
+    def continue_from(self, roots: Iterable[Float32], earlier: int) -> None:
+        """Begin with second moments that count as the mean of `earlier` steps, given as the result of `roots`."""
+        self._earlier = earlier
+        for root, second in zip(roots, self.second, strict=True):
+            np.multiply(root * root, np.float32(self._correction), out=second)
+
+    def roots(self) -> list[Float32]:
+        """Return the root of each tensor's bias-corrected second moment, after at least one step."""
+        return [np.sqrt(second / np.float32(self._correction)) for second in self.second]
+
+    @property
+    def _correction(self) -> float:
+        return 1 - self._beta_2 ** (self._earlier + self._steps)
+
+    def next_rate(self, learning_rate: float) -> float:
+        """See `Optimizer`."""
+        self._steps += 1
+        return learning_rate * sqrt(self._correction) / (1 - self._beta_1**self._steps)
+
+    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
+        """See `Optimizer`."""
+        rate = np.float32(self.next_rate(learning_rate))
+        for step, first, second in zip(gradients, self.first, self.second, strict=True):
+            first += np.float32(1 - self._beta_1) * (step - first)
+            second += np.float32(1 - self._beta_2) * (step * step - second)
+            np.sqrt(second, out=step)
+            step += np.float32(self._epsilon)
+            np.divide(first, step, out=step)
+            step *= rate

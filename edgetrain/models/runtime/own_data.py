@@ -1,0 +1,145 @@
+"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md). We never look into it."""
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from numbers import Integral
+from pathlib import Path
+from typing import Any, NamedTuple, Self, TypeAlias
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.errors import DataInvalid
+
+Numbers = npt.NDArray[np.int64]
+
+
+class Reader(NamedTuple):
+    """The client for which `read` is called. Only a simulation knows its `number`, from 0, `among` how many."""
+
+    name: str
+    number: int | None = None
+    among: int | None = None
+
+
+class Reading(NamedTuple):
+    """The arguments of a call of `read`."""
+
+    folder: Path
+    split: str
+    reader: Reader
+
+
+class Uncounted:
+    """A placeholder that `read` returns if the trainer counts its examples itself (`TrainerSpec.counts`)."""
+
+    def __len__(self) -> int:
+        return 1
+
+
+@dataclass(frozen=True, eq=False)
+class OwnData:
+    """A reference to the object of `count` items that a `reading` returns, or for the items with these `numbers`.
+
+    It is sized and indexed like `x`, and its `y` is empty. The object itself is read again for each call of the trainer, and lives only
+    that long (`edgetrain.models.runtime.trainers.modules`). `kind` is the name of its class; if that `is_loader`, the items are batches.
+    """
+
+    reading: Reading
+    count: int
+    kind: str = ""
+    is_divisible: bool = False
+    is_loader: bool = False
+    numbers: Numbers | None = None
+    #: The round whose model is measured on them, if that is known.
+    round: int | None = None
+
+    @classmethod
+    def of(cls, reading: Reading, whole: Any) -> Self:
+        """Describe an object. It is divisible if it is indexed by number, which PyTorch's `IterableDataset` only seems to be."""
+        kind = type(whole)
+        is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
+        is_divisible = hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
+        return cls(reading, len(whole), kind.__name__, is_divisible, hasattr(kind, "multiprocessing_context"))
+
+    def encoded(self) -> bytes:
+        """Return JSON, which a simulation stores in place of a client's examples. It has nothing of the files' content."""
+        (folder, split, reader), numbers = self.reading, None if self.numbers is None else self.numbers.tolist()
+        return json.dumps(vars(self) | {"reading": (str(folder), split, reader), "numbers": numbers}).encode()
+
+    @classmethod
+    def decoded(cls, body: bytes) -> Self:
+        """Read what `encoded` has returned."""
+        fields = json.loads(body)
+        (folder, split, reader), numbers = fields.pop("reading"), fields.pop("numbers")
+        reading = Reading(Path(folder), split, Reader(*reader))
+        return cls(reading, numbers=None if numbers is None else np.array(numbers, np.int64), **fields)
+
+    def __len__(self) -> int:
+        return self.count if self.numbers is None else len(self.numbers)
+
+    def __getitem__(self, rows: slice | npt.NDArray[Any]) -> Self:
+        """Return some of the items, without touching any. The object has to be divisible."""
+        return replace(self, numbers=(np.arange(self.count) if self.numbers is None else self.numbers)[rows])
+
+    def given(self, whole: Any) -> Any:
+        """Return what the trainer's functions get of the object."""
+        if (numbers := self.numbers) is None:
+            return whole
+        if type(whole) in (list, tuple):
+            return [whole[number] for number in numbers.tolist()]
+        if type(whole) is np.ndarray:  # not a memory map, which this would load
+            return whole[numbers]
+        return whole.iloc[numbers] if hasattr(type(whole), "iloc") else Subset(whole, numbers)
+
+
+#: A client's inputs: an array with a row for each example, or a trainer's own object.
+Inputs: TypeAlias = npt.NDArray[Any] | OwnData
+
+
+def after_round(x: Inputs, number: int) -> Inputs:
+    """Return test examples for the model of this round."""
+    return replace(x, round=number) if isinstance(x, OwnData) else x
+
+
+def as_array(x: Inputs) -> npt.NDArray[Any]:
+    """Return the inputs for a program that takes arrays.
+
+    Raises:
+        DataInvalid: they are a trainer's own object.
+    """
+    if isinstance(x, OwnData):
+        raise DataInvalid("the examples are what a trainer's read has returned: expected arrays for this task")
+    return x
+
+
+class Subset:
+    """The items of `dataset` with these `indices`, each fetched when it is asked for, as by PyTorch's class of this name."""
+
+    def __init__(self, dataset: Any, indices: Numbers) -> None:
+        self._dataset, self._indices = dataset, indices
+
+    def __len__(self) -> int:
+        return len(self._indices)
+
+    def __getitem__(self, index: Any) -> Any:
+        first, *others = index if isinstance(index, tuple) else (index,)
+        if isinstance(first, str):
+            raise TypeError(_only_items(f"the column {first!r}"))
+        chosen = self._indices[first if isinstance(first, Integral | slice) else np.asarray(first)].tolist()
+        return self._dataset[(chosen, *others) if others else chosen]
+
+    def __iter__(self) -> Iterator[Any]:
+        return (self._dataset[int(number)] for number in self._indices)
+
+    def __getattr__(self, name: str) -> Any:
+        raise AttributeError(_only_items(f"the attribute {name!r}"))
+
+
+def _only_items(wanted: str) -> str:
+    return (
+        f"data is a part of what read has returned, with len(data) and data[number], but without {wanted}. To get your object whole, "
+        "give read the parameter `split`, or the folder the subfolders train and test; a run with a lower --max-device-examples than "
+        "len(data) also takes a part"
+    )

@@ -1,0 +1,89 @@
+"""The batches and gradients of DP-SGD: Abadi et al., "Deep Learning with Differential Privacy" (CCS 2016), algorithm 1.
+
+Each of a client's n examples is in a step's batch with probability q, independently. With C the clip norm and s the noise multiplier,
+
+    gradient = (sum of g_i / max(1, |g_i| / C) over the batch + N(0, s^2 C^2)) / (q n)
+
+The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to. The batches and the
+keys of the noise come from the operating system, never from a run's seed, which others know.
+"""
+
+import secrets
+from collections.abc import Callable, Iterator, Sequence
+from itertools import accumulate
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Float32, Float64, Int64
+from edgetrain.contracts import ExamplePrivacy, TensorSpec
+from edgetrain.models.runtime.aligned import aligned_zeros
+from edgetrain.models.runtime.native.noise import SecretNoise
+
+#: Computes the gradient of the example at this place of the batch, and writes each tensor into its view.
+ExampleGradient = Callable[[int, Sequence[Float64]], None]
+
+#: The clip norm, in units of the sum. The engine in C adds 64 examples in 32 bits.
+UNITS: Final = 2.0**24
+#: Gradients are clipped to this many units, which leaves room for the rounding of their norm, and for three products in float32.
+CLIPPED_UNITS: Final = UNITS - 4
+#: Numbers of the gradients that are clipped together: enough to amortise the calls, while they stay in a core's cache.
+CLIPPED_AT_ONCE: Final = 1 << 16
+MAX_EXAMPLES_AT_ONCE: Final = 64
+
+
+def secret_draws() -> np.random.Generator:
+    """Return random numbers for layers such as Dropout. With known ones, the place of an example in its batch would show."""
+    return np.random.default_rng(int.from_bytes(secrets.token_bytes(32)))
+
+
+def poisson_batches(examples: int, sampling_rate: float, steps: int) -> Iterator[Int64]:
+    """Yield the row numbers of each batch. A batch may be empty, and is a step all the same."""
+    most = np.uint64(int(sampling_rate * 2**64) - 1)
+    for _ in range(steps):
+        yield np.flatnonzero(np.frombuffer(secrets.token_bytes(8 * examples), np.uint64) <= most)
+
+
+class NoisyGradients:
+    """The gradients of one client's steps, for a model with these weights."""
+
+    def __init__(self, privacy: ExamplePrivacy, weights: Sequence[TensorSpec], examples: int) -> None:
+        self.clip_norm, self._weights = privacy.clip_norm, weights
+        #: The gradient for a sum of 1.
+        self.unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
+        *self._ends, self._size = accumulate(tensor.size for tensor in weights)
+        self._rows = np.empty((min(MAX_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
+        self._views = [self._tensors(row) for row in self._rows]
+        self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), aligned_zeros((self._size,), np.int64)
+
+    def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
+        """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy."""
+        total = self.noise()
+        for begin in range(0, batch_size, len(self._rows)):
+            count = min(len(self._rows), batch_size - begin)
+            for place in range(count):
+                compute(begin + place, self._views[place])
+            total += _clipped_sum(self._rows[:count], self.clip_norm)
+        return [part.astype(np.float32) for part in self._tensors(total.astype(np.float64) * (scale * self.unit))]
+
+    def noise(self, threads: int = 1) -> Int64:
+        """Return the noise of a new step, to which its clipped gradients are added. The array is the same each time."""
+        self._noise.fill(self._total, threads=threads)
+        return self._total
+
+    def _tensors(self, numbers: Float64) -> list[Float64]:
+        parts = np.split(numbers, self._ends)
+        return [part.reshape(tensor.shape) for part, tensor in zip(parts, self._weights, strict=True)]
+
+
+def _clipped_sum(gradients: Float64, clip_norm: float) -> Int64:
+    """Return the sum of the clipped rows, which are overwritten. Rounding is towards zero, so it makes no row longer.
+
+    A row that is not finite counts as zeros: an error would show that its example exists.
+    """
+    norms = np.sqrt(np.einsum("ij,ij->i", gradients, gradients))
+    is_finite = np.isfinite(norms)
+    gradients[~is_finite] = 0
+    gradients *= (CLIPPED_UNITS / np.maximum(np.where(is_finite, norms, 0), clip_norm))[:, None]
+    total: Int64 = gradients.astype(np.int64).sum(axis=0)
+    return total

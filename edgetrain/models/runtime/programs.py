@@ -1,0 +1,97 @@
+"""The two kinds of a task's program: one that was built from Keras, and a user's own trainer (`edgetrain.models.runtime.trainers`)."""
+
+import time
+from collections.abc import Callable, Generator, Mapping
+from pathlib import Path
+from typing import Protocol, TypeAlias, runtime_checkable
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.delivery import NO_FILES, Delivery
+from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.models.runtime.learners import StandaloneProgram
+from edgetrain.models.runtime.optimizers import Optimizer
+from edgetrain.models.runtime.own_data import Inputs, OwnData, Reader
+from edgetrain.models.runtime.steps import Correction
+from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
+
+
+@runtime_checkable
+class SelfTrainingProgram(Protocol):
+    """A program that trains and measures in its own way."""
+
+    spec: TaskSpec
+    #: Whether its `read` divides a folder into the splits itself.
+    reads_splits: bool
+
+    def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
+        """Return the examples in the folder of each split, if `spec.reads_own_data`. See `edgetrain.datasets.own_reading`."""
+        ...
+
+    def train(
+        self,
+        base: Mapping[str, Float32],
+        x: Inputs,
+        y: Mapping[str, Array],
+        settings: ClientSettings,
+        rng: np.random.Generator,
+        *,
+        deadline: float | None,
+        optimizer: Optimizer | None = None,
+        correction: Correction | None = None,
+        clock: Callable[[], float] = time.time,
+        round_number: int = 1,
+    ) -> Outcome:
+        """See `TrainingProgram.train`."""
+        ...
+
+    def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
+        """Return the metrics of `spec.evaluated`, which may be NaN. If the trainer predicts, the loss may be missing."""
+        ...
+
+    def predict(
+        self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
+    ) -> Generator[tuple[Array, Array], None, None]:
+        """Yield logits or numbers [rows, labels] with their labels, in pieces, if `spec.predicts`. The caller closes the generator."""
+        ...
+
+
+Program: TypeAlias = TrainingProgram | SelfTrainingProgram
+#: Returns the program for a program's file, its `task.json`, and the files that a trainer names.
+Load: TypeAlias = Callable[[bytes, TaskSpec, Delivery], Program]
+
+
+def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
+    """Check, before a program is loaded, that it has the code that the terms name. Owners allow code by the terms.
+
+    Raises:
+        ProgramInvalid: it has other code or another learner, or the terms name none.
+    """
+    if spec.learner != terms.learner:
+        raise ProgramInvalid("task.json and the ticket differ in their learner: expected the same one, or none")
+    code = None if spec.trainer is None else spec.trainer.code
+    if code != terms.trainer:
+        raise ProgramInvalid(
+            f"task.json has the trainer {code or 'none'}, and the ticket names {terms.trainer or 'none'}"
+        )
+
+
+def on_usable_cores(program: Program) -> Program:
+    """Return the program, with a thread for each core that is usable now. A trainer's libraries have their own threads."""
+    if isinstance(program, TrainingProgram):
+        program.use_threads(usable_cores())
+    return program
+
+
+def load_built(body: bytes, spec: TaskSpec, _delivery: Delivery = NO_FILES) -> TrainingProgram:
+    """Return a program that was built from Keras, or a learner's. Functions load no other kind.
+
+    Raises:
+        ProgramInvalid: the task has a trainer, or the program does not match `spec`.
+    """
+    if spec.trainer is not None:
+        raise ProgramInvalid(f"task {spec.task!r} has its own trainer, which functions do not run")
+    return StandaloneProgram(spec) if spec.is_standalone else TrainingProgram(body, spec)

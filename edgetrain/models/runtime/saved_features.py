@@ -1,0 +1,89 @@
+"""Keep a program's features in a folder, where other processes, later simulations and local trainings find them."""
+
+import hashlib
+import os
+import shutil
+import zlib
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, Self
+
+from edgetrain.common.whole_files import replace_file
+
+CHECKSUM_BYTES: Final = 4
+#: A process measures the cache again whenever it has added this fraction of its size, because others write to it, too.
+MEASURED_SHARE: Final = 1 / 256
+#: Fraction of the disk's space that the cache may take, of what other files leave.
+DISK_SHARE: Final = 0.5
+
+
+class SavedFeatures:
+    """One file for each example, named by its hash. This is only a cache: what cannot be read or written is computed again."""
+
+    def __init__(self, folder: Path, most_bytes: int) -> None:
+        """Use `folder`, which together with the folders beside it takes at most `most_bytes`."""
+        self._folder, self._most_bytes, self._opened = folder, most_bytes, folder.stat().st_mtime_ns
+        self._room, self._is_full = 0, False
+
+    @classmethod
+    def open(cls, cache: Path, identity: bytes, most_bytes: int) -> Self | None:
+        """Return the features of the frozen layers with this `identity` in a cache that all share, or None if it is not writable."""
+        folder = cache / hashlib.sha256(identity).hexdigest()
+        try:
+            cache.mkdir(mode=0o700, parents=True, exist_ok=True)  # features show much of the users' data
+            folder.mkdir(exist_ok=True)
+            os.utime(folder)
+            return cls(folder, most_bytes)
+        except OSError:
+            return None
+
+    def touch(self, key: bytes) -> bool:
+        """Mark an example's features as in use, so that new ones do not replace them. Return whether they exist."""
+        try:
+            os.utime(self._folder / key.hex())
+        except OSError:
+            return False
+        return True
+
+    def read(self, key: bytes, size: int) -> bytes | None:
+        """Return the `size` bytes of an example's features, or None if they are missing or damaged."""
+        try:
+            with (self._folder / key.hex()).open("rb") as file:
+                checksum, values = file.read(CHECKSUM_BYTES), file.read(size)
+        except OSError:
+            return None
+        return values if len(values) == size and checksum == _checksum(values) else None
+
+    def write(self, key: bytes, values: bytes) -> bool:
+        """Save an example's features, and return whether there was room."""
+        size = CHECKSUM_BYTES + len(values)
+        try:
+            if self._room < size and not self._is_full:
+                self._room = self._make_room(max(size, int(MEASURED_SHARE * self._most_bytes)))
+                self._is_full = self._room < size
+            if not self._is_full:
+                replace_file(self._folder / key.hex(), (_checksum(values), values))
+                self._room -= size
+        except OSError:  # the disk is full, or the folder was deleted
+            self._is_full = True
+        return not self._is_full
+
+    def _make_room(self, wanted: int) -> int:
+        """Delete the files that were used longest ago, but none used since `open`, until `wanted` bytes fit. Return how many of them do."""
+        files = []
+        for file in self._folder.parent.glob("*/*"):
+            with suppress(FileNotFoundError):  # another process has deleted or renamed it
+                status = file.stat()
+                files.append((status.st_mtime_ns, status.st_size, file))
+        total = sum(size for _, size, _ in files)
+        room = min(self._most_bytes, int(DISK_SHARE * (total + shutil.disk_usage(self._folder).free))) - total
+        for used, size, file in sorted(files):
+            if room >= wanted or used >= self._opened:
+                break
+            file.unlink(missing_ok=True)
+            room += size
+        return min(room, wanted)
+
+
+def _checksum(values: bytes) -> bytes:
+    return zlib.crc32(values).to_bytes(CHECKSUM_BYTES)

@@ -1,0 +1,191 @@
+"""Check what a trainer's `predict` returns, and convert it into the logits and labels from which metrics are computed."""
+
+from collections.abc import Iterable, Iterator
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.errors import DataInvalid
+from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.metrics.class_metrics import OF_CHOICES
+from edgetrain.models.runtime.trainers.arrays import array_of
+from edgetrain.models.runtime.trainers.calls import Misused
+
+#: Answers and their labels, with a row for each example, step or pixel.
+Rows = tuple[Array, Array]
+#: The class of a step or pixel that does not count, as in PyTorch's losses.
+IGNORED: Final = -100
+#: Answers are measured in pieces of about this many numbers, whatever the size of the batches.
+PIECE: Final = 2**18
+#: Probabilities add up to 1 within this, also in bfloat16.
+TOLERANCE: Final = 0.02
+#: Smaller probabilities count as this one, so that a wrong answer has a finite loss.
+LEAST: Final = float(np.finfo(np.float64).eps)
+
+
+def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: bool) -> Iterator[Rows]:
+    """Yield logits, or predicted numbers, [rows, labels] with their labels. Without `labels`, they are part of what was `returned`.
+
+    The pieces are copies. Answers that are not finite stay so. With `for_loss`, the loss will be computed from them.
+
+    Raises:
+        Misused: they are not answers to these labels, or not the kind that the metrics need.
+    """
+    batches = _pairs(returned) if labels is None else [(_joined(returned), labels)]
+    are_chances: bool | None = None
+    for answers, truth in _regrouped((_rows(spec, *batch) for batch in batches), max(1, PIECE // len(spec.labels))):
+        if spec.kind == "regression":
+            yield answers.astype(np.float64), truth
+        elif answers.dtype.kind != "f":
+            yield _of_choices(spec, answers, for_loss=for_loss), truth
+        elif answers.shape[1] == 1 or spec.kind == "multilabel":
+            yield _of_single_chances(spec, answers.astype(np.float64)), truth
+        else:
+            scores = answers.astype(np.float64)
+            are_chances = _add_up(scores) if are_chances is None else are_chances  # a short last piece cannot tell
+            if are_chances and not _add_up(scores):
+                raise Misused("predict returns probabilities, and later other scores: expected one of the two")
+            yield np.log(np.maximum(scores, LEAST)) if are_chances else scores, truth
+
+
+def _pairs(returned: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield the batches of a `predict` that returns one pair, or yields or lists several."""
+    is_list = isinstance(returned, list) and all(isinstance(batch, tuple) for batch in returned)
+    count = 0
+    for batch in returned if is_list or isinstance(returned, Iterator) else [returned]:
+        if not isinstance(batch, tuple | list) or len(batch) != 2:  # answers, labels
+            raise Misused(
+                f"predict returns {type(batch).__name__}: expected (answers, labels), or `yield answers, labels` for each batch"
+            )
+        count += 1
+        yield batch[0], batch[1]
+    if not count:
+        raise Misused("predict returns no batch: expected `yield answers, labels` for each")
+
+
+def _joined(returned: Any) -> Any:
+    """Return the answers of a `predict` that takes arrays, and may yield them by batch."""
+    if isinstance(returned, tuple):
+        raise Misused("predict returns a tuple: expected only the answers, because Edgetrain has the labels")
+    if not isinstance(returned, Iterator):
+        return returned
+    batches = [np.array(_numbers("answers", batch)) for batch in returned]
+    if len({batch.shape[1:] for batch in batches}) != 1 or not batches[0].ndim:
+        raise Misused("predict yields no batches, or some of different shapes: expected the answers of each batch")
+    return np.concatenate(batches)
+
+
+def _numbers(what: str, given: Any) -> Array:
+    try:
+        array = array_of(given)
+    except (TypeError, ValueError) as error:
+        raise Misused(
+            f"predict returns {what} that are not an array ({error}): expected one for each batch, or for each example if shapes differ"
+        ) from error
+    if array.dtype.kind not in "fiub":
+        shown = "text" if array.dtype.kind in "US" else type(given).__name__
+        raise Misused(f"predict returns {what} as {shown}: expected an array of numbers")
+    return array
+
+
+def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
+    """Return a batch as rows, without the ignored ones. Axes of length 1 do not matter."""
+    answers, labels, width = _numbers("answers", given_answers), _numbers("labels", given_labels), len(spec.labels)
+    found, wanted = _sides(answers.shape), _sides(labels.shape)
+    shapes = f"predict returns the answers {list(answers.shape)} for the labels {list(labels.shape)}"
+    if spec.kind != "classification":
+        if found != wanted or (width > 1 and labels.shape[-1:] != (width,)):
+            raise Misused(f"{shapes}: expected both in one shape, whose last axis has the file's {width} `labels`")
+        answers, labels = answers.reshape(-1, width), labels.reshape(-1, width)
+    else:
+        is_single = found == wanted and (width == 2 or answers.dtype.kind != "f")  # no, yes
+        if not is_single and found != (*wanted, width):
+            is_moved = sorted(found) == sorted((*wanted, width))
+            remedy = ": in PyTorch, answers.movedim(1, -1)" if is_moved else ""
+            raise Misused(
+                f"{shapes}: expected a class number as each label, and answers {[*labels.shape, width]} with a score for each of the "
+                f"file's {width} `labels` on the last axis{remedy}"
+            )
+        if is_single and _are_one_hot(answers, labels):
+            raise Misused(f"{shapes}, which have a column for each class: expected class numbers, labels.argmax(-1)")
+        answers, labels = answers.reshape(-1, 1 if is_single else width), labels.reshape(-1)
+        if not is_single and answers.dtype.kind != "f":
+            answers = answers.astype(np.float32)
+        if labels.dtype.kind in "fi" and (ignored := labels == IGNORED).any():
+            answers, labels = answers[~ignored], labels[~ignored]
+    try:
+        CHECKS[spec.kind]("one", labels, width)
+    except DataInvalid as error:
+        more = f", or {IGNORED} for one that does not count" if spec.kind == "classification" else ""
+        raise Misused(f"predict returns labels of which {error}{more}") from error
+    return answers, labels
+
+
+def _are_one_hot(answers: Array, labels: Array) -> bool:
+    """Return whether answers and labels of one shape have two classes on their last axis, and not two steps."""
+    has_pairs = labels.shape[-1:] == (2,) and labels.size > 2
+    return has_pairs and all(_add_up(array.reshape(-1, 2)) for array in (labels, answers))
+
+
+def _sides(shape: tuple[int, ...]) -> tuple[int, ...]:
+    return tuple(side for side in shape if side != 1)
+
+
+def _regrouped(batches: Iterable[Rows], size: int) -> Iterator[Rows]:
+    """Yield copies of the rows in pieces of `size`; the last has the rest."""
+    held, count, forms = list[Rows](), 0, set[tuple[int, bool]]()
+    for answers, labels in batches:
+        forms.add((answers.shape[1], answers.dtype.kind == "f"))
+        if len(forms) > 1:
+            raise Misused("predict returns another kind of answers than for an earlier batch: expected the same")
+        begin = 0
+        while begin < len(labels):
+            rows = slice(begin, begin := begin + size - count)
+            held.append((answers[rows].copy(), labels[rows].astype(np.float64)))
+            count += len(held[-1][1])
+            if count == size:
+                yield _concatenated(held)
+                held, count = [], 0
+    if held:
+        yield _concatenated(held)
+
+
+def _concatenated(pieces: list[Rows]) -> Rows:
+    answers, labels = zip(*pieces, strict=True)
+    return np.concatenate(answers), np.concatenate(labels)
+
+
+def _add_up(scores: Array) -> bool:
+    """Return whether rows of scores are probabilities. NaN does not contradict that."""
+    with np.errstate(invalid="ignore"):
+        return not ((scores < 0).any() or (abs(scores.sum(1) - 1) > TOLERANCE).any())
+
+
+def _of_single_chances(spec: TaskSpec, chances: Array) -> Array:
+    """Return the logits for a probability of each label, or of the second of two classes."""
+    if (outside := chances[(chances < 0) | (chances > 1)]).size:
+        raise Misused(f"predict returns the answer {outside[0]:g}: expected probabilities from 0 to 1; apply a sigmoid")
+    chances = np.clip(chances, LEAST, 1 - LEAST)
+    logits = np.log(chances) - np.log(1 - chances)
+    return logits if spec.kind == "multilabel" else np.hstack([np.zeros_like(logits), logits])
+
+
+def _of_choices(spec: TaskSpec, chosen: Array, *, for_loss: bool) -> Array:
+    """Return logits whose choices are these classes or labels."""
+    computed = [name for name in spec.metrics if name not in spec.own_metrics]
+    needing = [name for name in computed if SHORT_METRICS.get(name, name) not in OF_CHOICES]
+    if for_loss:
+        needing.append("the loss")
+    if needing:
+        remedy = ", or the loss from `evaluate`" if needing[0] == "the loss" else ""
+        raise Misused(
+            f"predict returns whole numbers, from which {needing[0]} does not follow: expected probabilities, such as those of "
+            f"predict_proba{remedy}"
+        )
+    try:
+        CHECKS[spec.kind]("one", chosen, len(spec.labels))
+    except DataInvalid as error:
+        raise Misused(f"predict returns answers of which {error}") from error
+    return np.where(chosen if spec.kind == "multilabel" else chosen == np.arange(len(spec.labels)), 1.0, -1.0)

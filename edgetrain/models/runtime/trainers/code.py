@@ -1,0 +1,242 @@
+"""A trainer's code: its Python files and the files that it names, the hash that owners allow, and its import from memory."""
+
+import io
+import json
+import linecache
+import sys
+import tarfile
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from importlib.abc import MetaPathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.util import decode_source, module_from_spec
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import Any, Final, Self, cast
+
+from edgetrain.common.archives import pack
+from edgetrain.common.delivery import NO_FILES, Delivery
+from edgetrain.common.module_finders import TaskFinder
+from edgetrain.common.pieces import pieces_of, verified
+from edgetrain.common.text.python_sources import digest_of, entry_of, files_of
+from edgetrain.contracts.trainers import TrainerFile, TrainerSpec, is_inside
+from edgetrain.errors import ProgramInvalid, TaskInvalid
+from edgetrain.models.runtime.trainers.named_files import named_files
+from edgetrain.models.runtime.trainers.own_folder import OwnFolder
+
+#: The main file under its module's name, for a process that does not have it in memory.
+CHILDS_MAIN: Final = """from edgetrain.models.runtime.trainers.calls import seeded as _seeded
+__file__ = {file!r}
+with _seeded(0), open(__file__, "rb") as _source:
+    exec(compile(_source.read(), __file__, "exec"))
+"""
+
+
+@dataclass(frozen=True)
+class Code:
+    """The Python `files` of a trainer by their paths. `main` is the one with the three functions.
+
+    `named` are the other files that it names, which may not fit in memory. Their content comes from the `delivery`.
+    """
+
+    main: str
+    files: Mapping[str, bytes]
+    named: Mapping[str, TrainerFile] = field(default_factory=dict)
+    delivery: Delivery = field(default=NO_FILES, compare=False)
+
+    @classmethod
+    def of_file(cls, file: Path) -> Self:
+        """Read a file with the modules of its folder that it imports and the files that it names, without executing anything.
+
+        Other files may be data, and stay.
+
+        Raises:
+            TaskInvalid: its `files` are invalid, or cannot be read.
+        """
+        files = {name: body for name, body in files_of(file).items() if isinstance(body, bytes)}
+        places = {name: path.absolute() for name, path in named_files(file, files[file.name]).items()}
+        try:
+            files = {name: path.read_bytes() for name, path in places.items() if name.endswith(".py")} | files
+            named = {name: entry_of(path) for name, path in places.items() if name not in files}
+        except OSError as error:
+            raise TaskInvalid(
+                f"{file}: files includes {error.filename}, which cannot be read: {error.strerror}"
+            ) from error
+        paths = {entry.sha256: places[name] for name, entry in named.items()}
+        return cls(file.name, files, named, Delivery(lambda sha256: pieces_of(paths[sha256])))
+
+    @classmethod
+    def of_program(cls, body: bytes, trainer: TrainerSpec, delivery: Delivery = NO_FILES) -> Self:
+        """Return the code of a program, from its archive and its entry in `task.json`. Nothing is executed, fetched or written.
+
+        Raises:
+            ProgramInvalid: they do not have the hash that the entry names.
+        """
+        code = replace(cls.of_archive(body, trainer.file), named=trainer.files, delivery=delivery)
+        if code.sha256 != trainer.code:
+            raise ProgramInvalid(f"the trainer's code has the hash {code.sha256}, and task.json names {trainer.code}")
+        # The hash does not cover the name of the main file.
+        odd = [
+            name for name in (*code.files, *code.named) if not is_inside(name) or (name == code.main and "/" in name)
+        ]
+        if odd := odd or [name for name in code.named if name.endswith(".py")]:
+            raise ProgramInvalid(f"the trainer has a file with the path {odd[0]!r}, which no build writes")
+        return code
+
+    @classmethod
+    def of_archive(cls, body: bytes, main: str) -> Self:
+        """Read what `archive` has returned. Nothing is executed or written.
+
+        Raises:
+            ProgramInvalid: it is not such an archive, or lacks `main`.
+        """
+        try:
+            with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:
+                opened = ((member.name, archive.extractfile(member)) for member in archive if member.isfile())
+                files = {name: file.read() for name, file in opened if file is not None}
+        except (tarfile.TarError, OSError, EOFError) as error:
+            raise ProgramInvalid(f"the trainer's code cannot be read ({error}): expected a .tar.gz") from error
+        if others := [name for name in files if not name.endswith(".py")]:  # `sha256` relies on it
+            raise ProgramInvalid(f"the trainer's code has the file {others[0]!r}: expected only Python files")
+        if main not in files:
+            raise ProgramInvalid(f"the trainer's code has no {main}, which task.json names")
+        return cls(main, files)
+
+    def archive(self) -> bytes:
+        """Return the files as a `.tar.gz`."""
+        return pack(self.files)
+
+    @property
+    def sha256(self) -> str:
+        """Return the hash of all files and of their paths. For a single file it is what `sha256sum` prints."""
+        parts = {"" if name == self.main else name: body for name, body in self.files.items()}
+        named = sorted((name, file.sha256, file.size) for name, file in self.named.items())
+        return digest_of(parts | ({"files": json.dumps(named).encode()} if named else {}))
+
+    @property
+    def listing(self) -> str:
+        """Return the paths of all that the hash covers, for a sentence."""
+        return ", ".join([*sorted(self.files), *self.named])
+
+    def folder(self) -> Path:
+        """Return the folder of the modules' `__file__`, with a copy of all files. Each call undoes what the code has changed there.
+
+        The folder exists as long as this object.
+
+        Raises:
+            ProgramInvalid: a delivered file has other content than the hash covers.
+            OSError: it cannot be written.
+        """
+        self._own.fill({*self.files, *self.named}, self._content)
+        return self._own.path
+
+    @cached_property
+    def _own(self) -> OwnFolder:
+        return OwnFolder(self.delivery.folder)
+
+    def _content(self, name: str) -> Iterable[bytes]:
+        if name in self.files:
+            return [self.files[name]]
+        file = self.named[name]
+        other = ProgramInvalid(f"the trainer's file {name} has other content than its hash covers")
+        return verified(self.delivery.pieces(file.sha256), file.size, file.sha256, other)
+
+    def run(self) -> ModuleType:
+        """Execute the main file as a new module, which can import the other files. Raises whatever the code raises."""
+        _FINDER.make_latest(path.removesuffix(".py").replace("/", ".") for path in self.files)
+        _FINDER.files, _FINDER.folder = self.files, self.folder()
+        # For code that puts its folder on `sys.path`: Python's own finder would hide those modules from `make_latest`.
+        sys.path_importer_cache[str(_FINDER.folder)] = cast("Any", _FINDER)
+        spec = _FINDER.spec_of(self._module_name, self.main)
+        module = sys.modules[spec.name] = module_from_spec(spec)
+        cast("_Loader", spec.loader).exec_module(module)
+        return module
+
+    @property
+    def _module_name(self) -> str:
+        return f"edgetrain_trainer_{self.sha256[:12]}"
+
+    @cached_property
+    def _for_children(self) -> OwnFolder:
+        return OwnFolder(self.delivery.folder)
+
+    @contextmanager
+    def importable_by_children(self) -> Iterator[None]:
+        """Let processes that the block starts without a fork import the code's modules. They inherit only `sys.path`."""
+        source = CHILDS_MAIN.format(file=str(self._own.path / self.main)).encode()
+        self._for_children.fill([f"{self._module_name}.py"], lambda _: [source])
+        folders = [str(self._own.path), str(self._for_children.path)]
+        sys.path += folders
+        try:
+            yield
+        finally:
+            sys.path[:] = [folder for folder in sys.path if folder not in folders]
+
+    @contextmanager
+    def before_originals(self) -> Iterator[None]:
+        """Use this code's modules in the block even if Python finds others in the current folder, or in the one that it was read from."""
+        finder = _BeforeOriginals(self)
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), finder)
+        try:
+            yield
+        finally:
+            sys.meta_path.remove(finder)
+
+
+class _BeforeOriginals(MetaPathFinder):
+    """A script, a notebook and `python -m` have such a folder on `sys.path`. Its modules would find files that no client gets."""
+
+    def __init__(self, code: Code) -> None:
+        self._code = code
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
+        is_own = path is None and _FINDER.look_up(name, None) is not None
+        if not is_own or (found := PathFinder.find_spec(name)) is None:
+            return None
+        folder = Path(next(iter(found.submodule_search_locations or ()), found.origin) or "").parent
+        main = folder / self._code.main
+        is_original = main.is_file() and main.read_bytes() == self._code.files[self._code.main]
+        return _FINDER.find_spec(name, None) if is_original or folder.resolve() == Path.cwd() else None
+
+
+class _Loader(SourceFileLoader):
+    """Loads one file from memory. Tracebacks name it by its path in the trainer's folder, and find its lines."""
+
+    def __init__(self, module: str, folder: Path, name: str, body: bytes) -> None:
+        super().__init__(module, str(folder / name))
+        self._name, self._body = name, body
+
+    def get_code(self, _module: str) -> CodeType:
+        lines = decode_source(self._body).splitlines(keepends=True)
+        linecache.cache[self._name] = len(self._body), None, lines, self._name
+        return compile(self._body, self._name, "exec", dont_inherit=True)
+
+
+class _Finder(TaskFinder):
+    """Finds the modules of the latest trainer. As for a task's file, modules that Python finds elsewhere take precedence."""
+
+    def __init__(self) -> None:
+        self.files: Mapping[str, bytes] = {}
+        self.folder = Path()
+
+    def look_up(self, name: str, _path: Sequence[str] | None, /) -> ModuleSpec | None:
+        stem = name.replace(".", "/")
+        if f"{stem}.py" in self.files and f"{stem}/__init__.py" not in self.files:
+            return self.spec_of(name, f"{stem}.py")
+        if not any(path.startswith(f"{stem}/") for path in self.files):
+            return None
+        return self.spec_of(name, f"{stem}/__init__.py", is_package=True)
+
+    def spec_of(self, module: str, name: str, *, is_package: bool = False) -> ModuleSpec:
+        """Return the spec of the module in the file with this path."""
+        loader = _Loader(module, self.folder, name, self.files.get(name, b""))
+        spec = ModuleSpec(module, loader, origin=loader.path, is_package=is_package)
+        spec.has_location = True
+        return spec
+
+
+_FINDER: Final = _Finder()

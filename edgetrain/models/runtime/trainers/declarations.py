@@ -1,0 +1,110 @@
+"""Read what a trainer's file declares. A build and each client read its settings and figures, so the code's hash binds them."""
+
+import json
+import math
+import re
+from collections.abc import Mapping
+from types import ModuleType
+from typing import Any, Final
+
+import numpy as np
+from pydantic import ValidationError
+
+from edgetrain.contracts.predictions import ImageFit, ImageInput
+from edgetrain.contracts.trainers import PARAMETERS
+from edgetrain.contracts.tunable import MAX_NAMES, NAME_PATTERN, TRAIN_METRICS, TUNABLE, Tunable
+from edgetrain.models.runtime.trainers.calls import Misused
+
+IMAGE_INPUT: Final = "image_input"
+#: A larger mean of pixels from 0 to 1 is in other units.
+MAX_IMAGE_MEAN: Final = 2
+
+
+def read_tunable(module: ModuleType) -> dict[str, Tunable]:
+    """Return the file's settings. A variable of that name that is not a dict is something else.
+
+    Raises:
+        Misused: a name or its values are invalid.
+    """
+    declared = vars(module).get(TUNABLE)
+    if not isinstance(declared, Mapping):
+        return {}
+    _check_names(TUNABLE, [*declared])
+    if taken := [name for name in declared if name in PARAMETERS]:
+        raise Misused(f"{TUNABLE} has {taken[0]}, which train gets from the run already: remove it there")
+    return {name: _read_values(name, values) for name, values in declared.items()}
+
+
+def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
+    """Return the names of the figures that `train` reports. A variable of that name that is not a list of names is something else.
+
+    Raises:
+        Misused: a name is invalid.
+    """
+    declared = vars(module).get(TRAIN_METRICS)
+    if not isinstance(declared, list | tuple) or not all(isinstance(name, str) for name in declared):
+        return ()
+    _check_names(TRAIN_METRICS, [*declared])
+    return tuple(name for name in dict.fromkeys(declared) if name not in ("loss", "steps"))
+
+
+def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> ImageInput | None:
+    """Return the image that the file's exported graph takes. `example` is the shape of an example, unless the file has `read`.
+
+    Raises:
+        Misused: it is invalid, or does not fit the examples.
+    """
+    declared = vars(module).get(IMAGE_INPUT)
+    if not isinstance(declared, Mapping):
+        return None
+    fields = {name: np.asarray(value).tolist() for name, value in declared.items()}
+    if example is not None:
+        if example[2:] not in ((1,), (3,)):
+            raise Misused(f"{IMAGE_INPUT} is set, and example_shape is {example}: expected (height, width, 3 or 1)")
+        if unused := sorted(fields.keys() & {"size", *ImageFit.model_fields}):
+            raise Misused(
+                f"{IMAGE_INPUT} has {unused[0]}, but Edgetrain stretches these images to example_shape: remove it"
+            )
+        fields["size"] = example[:2]
+    for name, count in (("size", 2), ("mean", 1), ("std", 1)):
+        if isinstance(fields.get(name), int | float):
+            fields[name] = (fields[name],) * count
+    try:
+        image = ImageInput.model_validate_json(json.dumps(fields, default=str))
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise Misused(
+            f'{IMAGE_INPUT}: {first["loc"][0]}: {first["msg"]}; expected a dict such as {{"size": 224, "mean": 0.5, "std": 0.5}}'
+        ) from error
+    if (mean := max(image.mean)) > MAX_IMAGE_MEAN:
+        raise Misused(
+            f"{IMAGE_INPUT} has the mean {mean:g}, but the graph gets (pixel / 255 - mean) / std: divide mean and std by 255"
+        )
+    if image.resize is not None and image.resize < max(image.size):
+        raise Misused(
+            f"{IMAGE_INPUT} has resize {image.resize}: expected at least the size that is cut out, {max(image.size)}"
+        )
+    return image
+
+
+def _check_names(variable: str, names: list[Any]) -> None:
+    if len(names) > MAX_NAMES:
+        raise Misused(f"{variable} has {len(names)} names: expected at most {MAX_NAMES}")
+    for name in names:
+        if not isinstance(name, str) or not re.fullmatch(NAME_PATTERN, name):
+            raise Misused(f"{variable} has {name!r}: expected a name of at most 64 letters, digits, _ and -")
+
+
+def _read_values(name: str, values: Any) -> Tunable:
+    error = Misused(
+        f"{TUNABLE} has {values!r} for {name}: expected bounds as a tuple, such as (0.0, 0.5), or a list of numbers, texts or bools"
+    )
+    if isinstance(values, list) and values:
+        try:
+            return Tunable(choices=tuple(values))
+        except ValidationError:
+            raise error from None
+    match values:
+        case tuple((low, high)) if {type(low), type(high)} <= {int, float} and -math.inf < low < high < math.inf:
+            return Tunable(low=low, high=high)
+    raise error

@@ -1,0 +1,171 @@
+"""A trainer's own DP-SGD: what a round allows it, its secret random numbers, and the check of what it declares.
+
+Ledgers charge what the round allows, before any data are read. So a failure has a known cost, and no charge depends on the data. Nothing
+here can see whether the code has clipped and added noise as it declares.
+"""
+
+import random
+import secrets
+import sys
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass
+from numbers import Integral
+from typing import Any, Final, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import MAX_EXAMPLE_NOISE, MIN_EXAMPLE_NOISE, ClientSettings, ExamplePrivacy
+from edgetrain.contracts.trainers import DP_SGD
+from edgetrain.federated.privacy.examples import is_dominated
+from edgetrain.models.runtime.steps import count_for_dp_sgd
+from edgetrain.models.runtime.trainers.calls import Misused, seeded
+
+#: Kinds of steps, each with their number.
+Declared = list[tuple[ExamplePrivacy, int]]
+EXPECTED: Final = (
+    f'expected weights, {{"{DP_SGD}": [(noise_multiplier, sampling_rate, steps)]}}, as in Opacus\'s accountant.history'
+)
+#: The words of a Mersenne Twister.
+WORDS: Final = 624
+#: The bytes of the state of PyTorch's generator, and where its words begin. Each takes eight.
+TORCH_STATE, TORCH_WORDS = 5056, 24
+
+
+@dataclass(frozen=True)
+class DpSgd:
+    """The parameter `dp_sgd`: the steps that a round allows. `clip_norm` is for each example's gradient.
+
+    `expected_batch_size` divides a step's noisy sum. It may come from a declared number of examples, so that the true one does not show.
+    """
+
+    noise_multiplier: float
+    clip_norm: float
+    sampling_rate: float
+    steps: int
+    expected_batch_size: float
+
+    @classmethod
+    def of(cls, settings: ClientSettings, examples: int) -> Self | None:
+        """Return what these settings allow; None if they have no `example_privacy`."""
+        privacy = settings.example_privacy
+        if privacy is None or settings.steps is None:
+            return None
+        batch_size = privacy.sampling_rate * count_for_dp_sgd(settings, examples)
+        return cls(privacy.noise_multiplier, privacy.clip_norm, privacy.sampling_rate, settings.steps, batch_size)
+
+
+def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any, Declared]:
+    """Call `train`, and return its result without the declaration, and the declared steps.
+
+    With `example_privacy` its random numbers are secret, and its loss is dropped: no noise covers that, and an empty batch has none.
+
+    Raises:
+        Misused: the declaration is malformed, or has numbers for which there is no epsilon.
+    """
+    is_private = settings.example_privacy is not None
+    with _secretly_seeded() if is_private else nullcontext():
+        returned = train()
+    match returned:
+        case (weights, Mapping() as report) if isinstance(returned, tuple):
+            taken = (DP_SGD, "loss") if is_private else (DP_SGD,)
+            rest = {name: value for name, value in report.items() if name not in taken}
+            return (weights, rest), _declared_in(report.get(DP_SGD, []))
+    return returned, []
+
+
+def _declared_in(entry: Any) -> Declared:
+    """Return the steps in a list of triples, or in one."""
+    if not isinstance(entry, list | tuple):
+        raise Misused(f"train declares {DP_SGD} as {type(entry).__name__}: {EXPECTED}")
+    is_one = bool(entry) and not isinstance(entry[0], list | tuple)
+    return [_steps_of(triple) for triple in ([entry] if is_one else entry)]
+
+
+def _steps_of(triple: Any) -> tuple[ExamplePrivacy, int]:
+    match triple:
+        case (int() | float() | np.number() as noise, int() | float() | np.number() as rate, Integral() as steps):
+            if float(noise) >= MIN_EXAMPLE_NOISE and 0 < float(rate) <= 1 and 1 <= int(steps) < 2**53:
+                # Not validated, because a large site's rate may be below that of any run.
+                counted = min(float(noise), MAX_EXAMPLE_NOISE)
+                kind = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=counted, sampling_rate=float(rate))
+                return kind, int(steps)
+            raise Misused(
+                f"train declares {steps} steps with the noise multiplier {noise} at the sampling rate {rate}: expected steps from 1, "
+                f"noise from {MIN_EXAMPLE_NOISE}, and a rate above 0 and at most 1"
+            )
+    raise Misused(f"train declares {DP_SGD} with {str(triple)[:80]}: {EXPECTED}")
+
+
+def check_declared(declared: Declared, settings: ClientSettings, takes: Collection[str]) -> tuple[str, ...]:
+    """Check that the declared steps reveal no more than those that the settings allow. Return a note if no epsilon counts them.
+
+    Raises:
+        Misused: they reveal more, are missing, or were not announced by a parameter of `train`.
+    """
+    privacy = settings.example_privacy
+    if declared and DP_SGD not in takes:
+        raise Misused(f"train declares steps of DP-SGD: expected the parameter {DP_SGD}, which announces that to sites")
+    if privacy is None:
+        uncounted = "train declares steps of DP-SGD, but the run has no epsilon per example, which it gets with"
+        return (f"{uncounted} {_options_for(declared)}",) if declared else ()
+    if not declared:
+        raise Misused(f"the round has example_privacy, but train declares no steps of DP-SGD: {EXPECTED}")
+    if not is_dominated(declared, allowed := [(privacy, settings.steps or 0)]):
+        raise Misused(
+            f"train declares {_words(declared)}, which reveals more than the round's {_words(allowed)}: train as "
+            f"`{DP_SGD}` says, or start a run with {_options_for(declared)}"
+        )
+    return ()
+
+
+def _options_for(declared: Declared) -> str:
+    """Return the options of a run whose rounds allow these steps."""
+    noise, rate = min(one.noise_multiplier for one, _ in declared), max(one.sampling_rate for one, _ in declared)
+    return f"--example-noise-multiplier {noise} --sampling-rate {rate} --steps {sum(steps for _, steps in declared)}"
+
+
+def _words(declared: Declared) -> str:
+    (first, steps), *others = declared
+    words = f"{steps:,} steps with noise {first.noise_multiplier:g} at sampling rate {first.sampling_rate:g}"
+    return f"{words}, and further steps" if others else words
+
+
+@contextmanager
+def _secretly_seeded() -> Iterator[None]:
+    """Fill the global generators of Python, NumPy and PyTorch from the operating system for the block.
+
+    A seed would not do: NumPy and PyTorch keep 32 bits of it, and one who sees an update could try them all to remove its noise.
+
+    Raises:
+        Misused: the block has imported PyTorch only after its start, or has seeded it again.
+    """
+    with seeded(0):
+        random.seed(secrets.token_bytes(32))
+        np.random.seed(_secret_words())
+        if (torch := sys.modules.get("torch")) is not None:
+            _fill(torch)
+        seed = None if torch is None else torch.initial_seed()
+        yield
+        if torch is None and "torch" in sys.modules:
+            raise Misused(
+                "torch is imported within train: import it at the top of the file, so that its noise is secret"
+            )
+        if torch is not None and torch.initial_seed() != seed:
+            raise Misused(
+                "train seeds torch, so others could repeat its noise and remove it: leave the generator as it is"
+            )
+
+
+def _secret_words() -> npt.NDArray[np.uint32]:
+    return np.frombuffer(secrets.token_bytes(4 * WORDS), np.uint32)
+
+
+def _fill(torch: Any) -> None:
+    torch.manual_seed(secrets.randbits(64))  # the generators of GPUs keep all these bits
+    state = torch.get_rng_state()
+    if len(state) != TORCH_STATE:
+        raise Misused(f"the generator of torch {torch.__version__} cannot be seeded in secret: use version 2.13")
+    state.numpy()[TORCH_WORDS : TORCH_WORDS + 8 * WORDS].view(np.uint64)[:] = _secret_words()
+    torch.set_rng_state(state)

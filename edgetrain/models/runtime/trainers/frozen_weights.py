@@ -1,0 +1,111 @@
+"""A trainer's frozen weights. They are a file that is delivered with its code, and no part of a round's model or of an update."""
+
+import hashlib
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import Any, Self
+
+import numpy as np
+import safetensors.numpy
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.delivery import Delivery
+from edgetrain.common.pieces import verified
+from edgetrain.contracts.trainers import FrozenPart, TrainerFile, TrainerSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.models.runtime.trainers.arrays import array_of, by_name
+from edgetrain.models.runtime.trainers.calls import Misused
+
+
+def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[str]:
+    """Return those weights of `initial_weights` that match a pattern, or are parameters of PyTorch without `requires_grad`.
+
+    Raises:
+        Misused: a pattern matches none.
+    """
+    names = {
+        name
+        for name, value in returned.items()
+        # The tensors of a `state_dict` never require gradients, so they say nothing.
+        if any(kind.__name__ == "Parameter" for kind in type(value).__mro__)
+        and getattr(value, "requires_grad", None) is False
+    }
+    for pattern in patterns:
+        matched = {name for name in returned if name == pattern or fnmatchcase(name, pattern)}
+        if not matched:
+            first = next((name for name in returned if name.startswith(pattern)), next(iter(returned)))
+            raise Misused(
+                f"frozen has {pattern!r}, which matches no weight of initial_weights: expected a name such as {first!r}, in which * "
+                "matches any text"
+            )
+        names |= matched
+    return names
+
+
+@dataclass(frozen=True)
+class FrozenWeights:
+    """The frozen `arrays` in their own types, and the `positions` that they have among all weights."""
+
+    arrays: Mapping[str, Array] = field(default_factory=dict)
+    positions: Mapping[str, int] = field(default_factory=dict)
+
+    @classmethod
+    def among(cls, weights: Mapping[str, Array], names: Collection[str]) -> Self:
+        """Return the weights with these names."""
+        positions = {name: position for position, name in enumerate(weights) if name in names}
+        return cls({name: np.asarray(weights[name], order="C") for name in positions}, positions)
+
+    @classmethod
+    def delivered(cls, trainer: TrainerSpec, delivery: Delivery) -> Self:
+        """Read those of a trainer.
+
+        Raises:
+            ProgramInvalid: the file is not the one that `task.json` describes.
+        """
+        if trainer.frozen is None:
+            return cls()
+        file, other = trainer.frozen.file, ProgramInvalid("the frozen weights are not those that task.json describes")
+        try:
+            arrays = safetensors.numpy.load(
+                b"".join(verified(delivery.pieces(file.sha256), file.size, file.sha256, other))
+            )
+        except safetensors.SafetensorError as error:
+            raise other from error
+        if arrays.keys() != trainer.frozen.positions.keys():
+            raise other
+        return cls(arrays, trainer.frozen.positions)
+
+    def packed(self, delivery: Delivery) -> tuple[FrozenPart | None, Delivery]:
+        """Return their entry for `task.json`, and a delivery that has their file in addition."""
+        if not self.arrays:
+            return None, delivery
+        body = safetensors.numpy.save(dict(self.arrays))
+        file = TrainerFile(sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+        return FrozenPart(file=file, positions=dict(self.positions)), delivery.including(file.sha256, body)
+
+    def joined(self, others: Mapping[str, Array]) -> dict[str, Array]:
+        """Return the other weights with copies of these, in the order of `initial_weights`."""
+        weights = list(others.items())
+        for name in sorted(self.positions, key=self.positions.__getitem__):
+            weights.insert(self.positions[name], (name, self.arrays[name].copy()))
+        return dict(weights)
+
+    def removed(self, returned: Any, given: Mapping[str, Array]) -> Any:
+        """Return the weights that `train` has returned without these, which it may leave out. `given` are the arrays that it got.
+
+        Raises:
+            Misused: it has changed one.
+        """
+        if not self.arrays or not isinstance(weights := by_name(returned), Mapping):
+            return returned
+        for name, array in self.arrays.items():
+            now = array_of(weights.get(name, given[name]))
+            if not (
+                np.array_equal(now, array) or (now.dtype.kind == "f" and np.array_equal(now, array, equal_nan=True))
+            ):
+                raise Misused(
+                    f"train changes {name}, which is frozen: leave it as it is; or let it travel, by removing it from `frozen` "
+                    "and keeping its requires_grad in initial_weights"
+                )
+        return {name: value for name, value in weights.items() if name not in self.arrays}

@@ -1,0 +1,120 @@
+"""The files that a trainer names in `files = [...]`, found without executing it."""
+
+import ast
+import glob
+import json
+import os
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.python_sources import globals_read, tree_of
+from edgetrain.contracts.trainers import is_inside
+from edgetrain.errors import DataFileInvalid, TaskInvalid
+
+FILES: Final = "files"
+#: Python writes these folders next to modules.
+BYTECODE: Final = "__pycache__"
+
+
+def declared(source: bytes) -> tuple[str, ...] | None:
+    """Return the entries of a source's `files`, if that is one literal list of strings which the code does not use.
+
+    Any other variable of this name is the code's own, and may list data, which must not reach clients.
+    """
+    found = _assignments(tree_of(source))
+    node = found[0] if len(found) == 1 else None
+    if not isinstance(node, ast.Assign | ast.AnnAssign) or not isinstance(node.value, ast.List | ast.Tuple):
+        return None
+    targets, entries = node.targets if isinstance(node, ast.Assign) else [node.target], node.value.elts
+    texts = [one.value for one in entries if isinstance(one, ast.Constant) and isinstance(one.value, str)]
+    is_literal = len(texts) == len(entries) and all(isinstance(target, ast.Name) for target in targets)
+    return tuple(texts) if is_literal and FILES not in globals_read(source) else None
+
+
+def remarks_on_own_list(source: bytes) -> Iterator[str]:
+    """Yield a sentence if a source has a variable `files` that does not list what clients get."""
+    if (found := _assignments(tree_of(source))) and declared(source) is None:
+        yield (
+            f"Clients get nothing of `files` (line {found[0].lineno}), which is taken for a variable of your own. To send them files, "
+            'write one literal list that the code does not use, such as files = ["config.json", "base"].'
+        )
+
+
+def named_files(file: Path, source: bytes) -> dict[str, Path]:
+    """Return the files that a source names, sorted by their paths in its folder. Symbolic links are followed.
+
+    Raises:
+        TaskInvalid: an entry is outside the folder or has no files, or there are too many.
+    """
+    folder, found = file.parent, dict[str, Path]()
+    for entry in declared(source) or ():
+        where, name = f"{file}: files has {entry!r}", PurePosixPath(entry).as_posix()
+        if not is_inside(name):
+            raise TaskInvalid(
+                f"{where}: expected a file or subfolder in the trainer's folder. For one elsewhere, put a symbolic link there"
+            )
+        places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
+        count = 0
+        for path in (path for place in places for path in _files_at(folder / place, where)):
+            found[path.relative_to(folder).as_posix()], count = path, count + 1
+            if len(found) > limits.MAX_TRAINER_FILES:
+                raise TaskInvalid(
+                    f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, or pack small files "
+                    "into a .zip"
+                )
+        if not count:
+            raise TaskInvalid(f"{where}, but {folder.absolute()} has no such files: add them, or remove the entry")
+    if odd := [name for name in found if not is_inside(name)]:
+        raise TaskInvalid(f"{file}: files includes {odd[0]!r}: expected a name of printable characters; rename it")
+    return dict(sorted(found.items()))
+
+
+def remarks_on_files(folder: Path, sources: Mapping[str, bytes], named: Collection[str]) -> Iterator[str]:
+    """Yield a sentence if the code may read other files on clients than it does here, without failing."""
+    if names := _left_out(folder, sources, [*sources, *named]):
+        yield (
+            f"The code names {', '.join(names)} in its folder, which clients do not get. If they need that, and it is not data, list it: "
+            f"files = {json.dumps(names)}."
+        )
+    if named and not any(word in source for source in sources.values() for word in (b"__file__", b"run_config=")):
+        yield "Clients have the listed files in Path(__file__).parent, which the code does not use. They are not in the current folder."
+
+
+def _left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str]) -> list[str]:
+    """Return what the sources' strings name in their folder, but clients do not get. `load` and the code's own `files` may name data."""
+    found = set()
+    for path, source in sources.items():
+        own = _assignments(tree := tree_of(source))
+        statements = [one for one in tree.body if getattr(one, "name", None) != "load" and one not in own]
+        nodes = (node for statement in statements for node in ast.walk(statement))
+        texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+        places = {(PurePosixPath(path).parent / text).as_posix() for text in texts if is_inside(text)}
+        found |= {name for name in places if is_inside(name) and os.path.exists(folder / name)}  # noqa: PTH110 (it may be too long)
+    return sorted(name for name in found if not any(f"{one}/".startswith(f"{name}/") for one in sent))
+
+
+def _assignments(tree: ast.Module) -> list[ast.stmt]:
+    """Return the statements outside functions and classes that set `files`."""
+    return [
+        statement
+        for statement in tree.body
+        if not isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef)
+        for node in ast.walk(statement)
+        if isinstance(node, ast.Name) and node.id == FILES and isinstance(node.ctx, ast.Store)
+    ]
+
+
+def _files_at(place: Path, where: str) -> Iterator[Path]:
+    """Yield a file, or the visible files below a folder. A link to nothing is refused: it may be an unfinished download."""
+    try:
+        below = list(files_below(place)) if place.is_dir() else [place]
+    except DataFileInvalid as error:
+        raise TaskInvalid(f"{where}: {error}") from error
+    folders = {place, *(path.parent for path in below)} if place.is_dir() else set()
+    links = [path for folder in folders for path in folder.iterdir() if not path.name.startswith(".")]
+    if odd := [path for path in (place, *sorted(links)) if not (path.is_file() or path.is_dir())]:
+        raise TaskInvalid(f"{where}, but {odd[0]} is neither a file nor a link to one: replace or remove it")
+    yield from (path for path in below if path.parent.name != BYTECODE)

@@ -1,0 +1,58 @@
+"""Recognise BatchNorm's moving means and variances among weights without names, such as Flower's lists, by their order and values."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+from typing import Final
+
+from edgetrain.common.array_types import Array
+
+#: The end of a row of vectors of one length, in the letters of `_letter`. `[` is a matrix before the row, and `]` a counter after it.
+#: The first pattern that matches is a layer, and its group has the statistics.
+LAYERS: Final = tuple(
+    re.compile(pattern)
+    for pattern in (
+        r"(?:10)?(01)\]?$",  # a new BatchNorm: scale, offset, mean, variance
+        r"\w{0,2}(\w[1p])\]$",  # a trained one of PyTorch
+        r"\w{1,2}(\wp)$",  # a trained one of Keras
+        r"(?:\[0|^\[?|(?<=[1px]))(?:10)+()$",  # new LayerNorms, whose scale may follow a bias of zeros
+        r"px()$",  # a trained one
+        r".()$",
+    )
+)
+
+
+def numbered(arrays: Sequence[Array]) -> dict[str, Array]:
+    """Return a list of arrays with their positions as names."""
+    return {str(number): array for number, array in enumerate(arrays)}
+
+
+def likely_statistics(weights: Mapping[str, Array]) -> tuple[str, ...]:
+    """Return the weights that look like moving means and variances, if all have only their positions as names."""
+    arrays = list(weights.values())
+    if list(weights) != list(numbered(arrays)):
+        return ()
+    found = []
+    for first, end in _rows(arrays):
+        before = "[" if first and arrays[first - 1].ndim > 1 else ""
+        after = "]" if end < len(arrays) and arrays[end].dtype.kind in "iu" and arrays[end].size == 1 else ""
+        row = before + "".join(map(_letter, arrays[first:end])) + after
+        while row:
+            layer = next(match for pattern in LAYERS if (match := pattern.search(row)))
+            found += [first - len(before) + place for place in range(*layer.span(1))]
+            row = row[: layer.start()]
+    return tuple(map(str, sorted(found)))
+
+
+def _rows(arrays: Sequence[Array]) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each row of float vectors with the same length."""
+    end = 0
+    for length, row in groupby(array.size if array.ndim == 1 and array.dtype.kind == "f" else 0 for array in arrays):
+        first, end = end, end + len(list(row))
+        if length:
+            yield first, end
+
+
+def _letter(vector: Array) -> str:
+    """Return 0 or 1 for a vector of only this number, p for another without negative numbers, and else x."""
+    return "0" if not vector.any() else "1" if (vector == 1).all() else "p" if (vector >= 0).all() else "x"

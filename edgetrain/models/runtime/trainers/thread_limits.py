@@ -1,0 +1,70 @@
+"""Keep the libraries that a trainer uses within an owner's limit on cores."""
+
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Final
+
+from edgetrain.common.cores import limited_to, usable_cores, visible_cores
+from edgetrain.models.runtime.trainers.calls import TORCH
+
+OPENMP: Final = "OMP_NUM_THREADS"
+#: Libraries read these when they are loaded, also in the processes that a trainer starts.
+VARIABLES: Final = (
+    OPENMP,
+    "OPENBLAS_NUM_THREADS",
+    "MKL_NUM_THREADS",
+    "VECLIB_MAXIMUM_THREADS",
+    "TF_NUM_INTRAOP_THREADS",
+    "TF_NUM_INTEROP_THREADS",
+    "NUMEXPR_NUM_THREADS",
+    "RAYON_NUM_THREADS",
+    "LOKY_MAX_CPU_COUNT",
+)
+
+
+@contextmanager
+def libraries_limited_to(cores: int | None) -> Iterator[None]:
+    """Do as `limited_to`, and lower the threads of numerical libraries to the usable cores, if these are fewer than they see.
+
+    A library that has fewer threads keeps them. One that the block loads keeps the limit afterwards.
+    """
+    with limited_to(cores), ExitStack() as stack:
+        if (most := usable_cores()) < visible_cores():
+            _lower_loaded(stack, most)
+            _lower_variables(stack, most)
+        yield
+
+
+def thread_variables(default: int) -> dict[str, str]:
+    """Return the variables for a trainer: the user's own, or else the user's for OpenMP, or `default`. None exceeds a limit on cores."""
+    most = usable_cores() if usable_cores() < visible_cores() else sys.maxsize
+    return {name: str(min(most, _given(name) or _given(OPENMP) or default)) for name in VARIABLES}
+
+
+def _given(name: str) -> int:
+    """Return a variable's number, or 0. Of OpenMP's list for nested loops it is the first."""
+    value = os.environ.get(name, "").partition(",")[0].strip()
+    return int(value) if value.isdecimal() else 0
+
+
+def _lower_loaded(stack: ExitStack, most: int) -> None:
+    from threadpoolctl import ThreadpoolController
+
+    if (torch := sys.modules.get(TORCH)) is not None and (threads := torch.get_num_threads()) > most:
+        stack.callback(torch.set_num_threads, threads)
+        torch.set_num_threads(most)
+    for library in ThreadpoolController().lib_controllers:
+        if (threads := library.num_threads) is not None and threads > most:
+            stack.callback(library.set_num_threads, threads)
+            library.set_num_threads(most)
+
+
+def _lower_variables(stack: ExitStack, most: int) -> None:
+    for name, value in thread_variables(most).items():
+        if name in os.environ:
+            stack.callback(os.environ.__setitem__, name, os.environ[name])
+        else:
+            stack.callback(os.environ.pop, name, None)
+        os.environ[name] = value

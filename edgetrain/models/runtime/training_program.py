@@ -1,0 +1,416 @@
+"""Run a training program in this process: train on a client's examples, and infer."""
+
+import math
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from copy import copy
+from dataclasses import dataclass
+from itertools import tee
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array, Float32
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
+from edgetrain.errors import DataInvalid, TrainingFailed
+from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
+from edgetrain.models.detection.centres import with_mirrored
+from edgetrain.models.detection.views import STRONG, Views
+from edgetrain.models.runtime import signatures
+from edgetrain.models.runtime.engines import Engine, EngineName, native_engine
+from edgetrain.models.runtime.features import Features, Seen, SharedCache
+from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.litert_engine import LiteRTEngine
+from edgetrain.models.runtime.loading import check_signatures, classes_of, load
+from edgetrain.models.runtime.metrics.custom_metrics import own_metrics
+from edgetrain.models.runtime.optimizers import Optimizer, optimizer_of
+from edgetrain.models.runtime.own_data import Inputs, as_array
+from edgetrain.models.runtime.private_steps import NoisyGradients, secret_draws
+from edgetrain.models.runtime.steps import Batch, Correction, Part, Rows, Rule, batches, count_for_dp_sgd
+from edgetrain.models.runtime.viewed import Viewed
+from edgetrain.models.runtime.weighting import Weighting, weighting_of
+
+#: Batches, each with its learning rate.
+Planned = Iterable[tuple[Rows, float]]
+#: The most batches whose features are in memory at once during inference.
+INFERRED_AT_ONCE: Final = 8
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The result of training.
+
+    `loss` is the mean over all examples of all steps, each measured before its step, or None if there was no step or the settings have
+    `example_privacy`; `stopped` says that the deadline ended the training between two batches. `notes` are for the owner of the examples.
+    """
+
+    weights: dict[str, Float32]
+    loss: float | None
+    steps: int
+    stopped: bool
+    notes: tuple[str, ...] = ()
+    #: The number of examples, from a trainer that counts them itself.
+    examples: int | None = None
+    #: The figures that a trainer declares.
+    train_metrics: dict[str, float] | None = None
+
+
+class TrainingProgram:
+    """A program with its `task.json`. Not thread-safe."""
+
+    def __init__(
+        self,
+        program: bytes,
+        spec: TaskSpec,
+        engine: EngineName | None = None,
+        threads: int = 1,
+        cache: Path | None = None,
+    ) -> None:
+        """Load `program`, a .tflite file. Its steps run in C if possible, or in the given `engine`.
+
+        It computes in at most `threads` threads. No result depends on their number. Features in `cache` outlast this process.
+
+        Raises:
+            ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
+        """
+        self.spec, self._interpreters = spec, load(program, threads)
+        self._interpreter = self._interpreters.first
+        self._infer_batch, self._answer = check_signatures(self._interpreter, spec)
+        self.classes = classes_of(spec, self._answer)
+        self._check_labels = CHECKS[spec.kind]
+        self._engine = self._new_engine(engine)
+        self._features = Features(
+            self._interpreters, spec, shared=None if cache is None else SharedCache(cache, program)
+        )
+        #: Positions of the learned weights; the others are statistics.
+        self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
+        self._draws = np.random.default_rng(0)
+
+    @property
+    def threads(self) -> int:
+        """Return in how many threads it computes at most."""
+        return self._interpreters.threads
+
+    def use_threads(self, threads: int) -> None:
+        """Change the number of threads. The features that it has computed are kept. Do not call it during a training."""
+        if threads != self.threads:
+            self._interpreters.use_threads(threads)
+            self._engine = self._new_engine(self._engine.name)
+
+    def skip_frozen_layers(self) -> "TrainingProgram":
+        """Return a program that takes the output of the frozen layers as its examples. It shares this one's engine and threads."""
+        head = copy(self)
+        head.spec = self.spec.model_copy(update={"x": self.spec.seen, "features": None})
+        head._features = Features(self._interpreters, head.spec)
+        return head
+
+    def _new_engine(self, name: EngineName | None) -> Engine:
+        return native_engine(self.spec, name, self._answer, self.threads) or LiteRTEngine(
+            self._interpreters, self.spec, self._infer_batch, self._answer
+        )
+
+    def train(
+        self,
+        base: Mapping[str, Float32],
+        x: Inputs,
+        y: Mapping[str, Array],
+        settings: ClientSettings,
+        rng: np.random.Generator,
+        *,
+        deadline: float | None,
+        optimizer: Optimizer | None = None,
+        correction: Correction | None = None,
+        clock: Callable[[], float] = time.time,
+        round_number: int = 1,  # noqa: ARG002
+    ) -> Outcome:
+        """Train from `base` on batches that `rng` shuffles, with the given `settings` (`edgetrain.models.runtime.steps` has the equations).
+
+        `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`. A batch smaller than
+        the program's is masked; a larger one is split, and the gradients of its parts are added before the step. The returned loss is the
+        client's own, without FedProx's term. `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
+        Only a trainer reads `round_number`.
+
+        With `example_privacy` the steps are those of `edgetrain.models.runtime.private_steps`, and nothing depends on `rng`.
+
+        Raises:
+            DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
+            TrainingFailed: the loss is not finite.
+        """
+        x = as_array(x)
+        planned = _planned(x, settings, rng)
+        return self.train_on(
+            base,
+            x,
+            y,
+            settings,
+            planned,
+            optimizer=optimizer,
+            correction=correction,
+            draws=rng,
+            deadline=deadline,
+            clock=clock,
+        )
+
+    def train_on(
+        self,
+        base: Mapping[str, Float32],
+        x: Float32,
+        y: Mapping[str, Array],
+        settings: ClientSettings,
+        planned: Planned,
+        *,
+        optimizer: Optimizer | None = None,
+        correction: Correction | None = None,
+        draws: np.random.Generator | None = None,
+        deadline: float | None = None,
+        clock: Callable[[], float] = time.time,
+    ) -> Outcome:
+        """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
+
+        To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
+        generates random numbers for layers such as Dropout, and chooses the views of images.
+
+        Raises:
+            DataInvalid, TrainingFailed: see `train`.
+        """
+        given, y = y.get(SAMPLE_WEIGHT), self._checked(x, y)
+        noisy = self._noisy_gradients(settings, len(x))
+        weighting = self._weighting(x, y, given, is_training=True)
+        weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
+        start = self._checked_weights(base)
+        self._engine.set_weights(start)
+        rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
+        self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
+        planned, examples_of = self._examples(x, y, settings, planned)
+        total, examples, steps, stopped = 0.0, 0, 0, False
+        with self._engine.following(rule):
+            for rows, learning_rate in planned:
+                if deadline is not None and clock() >= deadline:
+                    stopped = True
+                    break
+                batch, steps = _batch(examples_of, weigh, rows), steps + 1
+                if noisy is None:
+                    loss = self._engine.step(batch, learning_rate, self._draws)
+                    if not math.isfinite(loss):
+                        raise TrainingFailed(f"the loss became {loss} in step {steps}: expected a number")
+                    total, examples = total + loss * len(rows), examples + len(rows)
+                else:
+                    self._engine.private_step(batch, noisy, learning_rate, self._draws)
+                self._project()
+        weights = dict(zip((tensor.name for tensor in self.spec.weights), self._engine.copied_weights(), strict=True))
+        return Outcome(weights, total / examples if examples else None, steps, stopped, self._features.take_notes())
+
+    def optimizer_for(self, settings: ClientSettings) -> Optimizer | None:
+        """Return the optimiser before its first step, or None for plain SGD."""
+        return optimizer_of((self.spec.weights[i].shape for i in self._learned), settings)
+
+    def loss(self, weights: Mapping[str, Float32], x: Float32, y: Mapping[str, Array]) -> float:
+        """Return the mean loss over the examples, without training and without the weights of classes and examples.
+
+        Raises:
+            DataInvalid: see `train`.
+        """
+        y = self._checked(x, y)
+        self._engine.set_weights(self._checked_weights(weights))
+        seen = self._features.of(x)
+        step, total = self.spec.program_batch, 0.0
+        if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
+            y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
+        batches_of_rows = np.split(np.arange(len(x)), range(step, len(x), step))
+        losses = self._engine.losses(((seen(rows), _rows(y, rows)) for rows in batches_of_rows), self._draws)
+        for rows, loss in zip(batches_of_rows, losses, strict=True):
+            total += len(rows) * loss
+        return total / len(x)
+
+    def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
+        """Return the network's output for x [examples, ...].
+
+        It is logits [examples, classes], or for a detector [examples, height, width, classes + 4].
+
+        Raises:
+            DataInvalid: x or the weights do not match `spec`.
+        """
+        self._check_x(x)
+        arrays = self._checked_weights(weights)
+        if self.spec.features is None or not len(x):
+            return self._engine.infer(arrays, x)
+        fitting = limits.KEPT_FEATURES_BYTES // (4 * self.spec.seen.size * self.spec.program_batch)
+        seen, step = self._features.of(x), min(INFERRED_AT_ONCE, max(fitting, self.threads)) * self.spec.program_batch
+        answers = np.empty((len(x), *self._answer), np.float32)
+        for rows in np.split(np.arange(len(x)), range(step, len(x), step)):
+            answers[rows] = self._engine.infer(arrays, seen(rows))
+        return answers
+
+    def features_of(self, x: Array) -> Seen:
+        """Return a function from rows of `x` to the output of the frozen layers."""
+        return self._features.of(x)
+
+    @contextmanager
+    def guard_features(self, guard: Callable[[], None]) -> Iterator[None]:
+        """Within the block, call `guard` whenever the frozen layers are about to run. Its errors end the work."""
+        self._features.guard = guard
+        try:
+            yield
+        finally:
+            self._features.guard = None
+
+    def weigh_labels(self, x: Array, y: Mapping[str, Array]) -> tuple[Float32, Float32 | None]:
+        """Check a learner's examples, and return their labels and weights. Classes are not `balanced`, which depends on other examples.
+
+        Raises:
+            DataInvalid: see `train`.
+        """
+        labels = self._checked(x, y)
+        weighting = self._weighting(x, labels, y.get(SAMPLE_WEIGHT), is_training=self.spec.class_weight != "balanced")
+        return labels[self.spec.y[0].name], None if weighting is None else weighting.weights
+
+    def counted(self, x: Array) -> npt.NDArray[np.bool_] | None:
+        """Return which labels of these examples are not padding, [examples, *steps]; None if the model masks nothing."""
+        if not self.spec.masked:
+            return None
+        seen, size = self._features.of(x), self.spec.program_batch
+        batches_of_rows = np.minimum(np.arange(-(-len(x) // size) * size), len(x) - 1).reshape(-1, size)
+        arguments = ({signatures.X: seen(rows).astype(np.float32)} for rows in batches_of_rows)
+        parts = [one[signatures.COUNTED] > 0 for one in self._interpreters.map(signatures.UNMASKED, arguments)]
+        return np.concatenate(parts)[: len(x)]
+
+    def measure(self, labels: Array, answers: Float32, counted: Array | None = None) -> dict[str, float]:
+        """Return the metrics that the task defines as functions, for the results of `infer` and `counted`."""
+        if not self.spec.own_metrics:
+            return {}
+        runner = self._interpreter.get_signature_runner(signatures.MEASURE)
+        return own_metrics(runner, self.spec, labels, answers, counted)
+
+    # --- one step -------------------------------------------------------------------------------------------
+
+    def _examples(
+        self, x: Array, y: Mapping[str, Array], settings: ClientSettings, planned: Planned
+    ) -> tuple[Planned, Callable[[Rows], Part]]:
+        """Return the planned batches as the settings change them, and a function that returns the examples for their rows."""
+        if settings.views:
+            draws = self._draws
+            if self.spec.noise and self.spec.features:
+                # More threads draw views further ahead, which must not change the numbers of Dropout.
+                planned, draws = list(planned), draws.spawn(1)[0]
+            (name, objects), (planned, ahead) = next(iter(y.items())), tee(planned)
+            # DP-SGD bounds the influence of one example, which in mosaics would change the gradients of others.
+            partners = range(len(x) if settings.example_privacy is None else 0)
+            views = Views(x, objects, STRONG, settings.mirror, partners)
+            viewed = Viewed(views, (rows for rows, _ in ahead), self._features, draws)
+
+            def next_views(rows: Rows) -> Part:
+                inputs, moved = viewed.take(len(rows))
+                return inputs, {name: moved}
+
+            return planned, next_views
+        seen = self._features.of(x, mirrored=settings.mirror)
+        if settings.mirror:
+            y = {name: with_mirrored(objects) for name, objects in y.items()}
+            planned = ((rows + len(x) * self._draws.integers(2, size=len(rows)), rate) for rows, rate in planned)
+        return planned, lambda rows: (seen(rows), _rows(y, rows))
+
+    def _rule(
+        self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction
+    ) -> Rule:
+        names, given = [tensor.name for tensor in self.spec.weights], correction.constant or {}
+        anchor = start if correction.anchor is None else self._checked_weights(correction.anchor)
+        constants = {i: np.ascontiguousarray(given[names[i]], np.float32) for i in self._learned if names[i] in given}
+        decay = settings.of_optimizer["weight_decay"]
+        return Rule(self._learned, optimizer, decay, settings.proximal_mu, settings.clip_norm, anchor, constants)
+
+    def _noisy_gradients(self, settings: ClientSettings, examples: int) -> NoisyGradients | None:
+        """Return the source of the steps' gradients if the settings have `example_privacy`."""
+        if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
+            raise DataInvalid(reason)
+        privacy = settings.example_privacy
+        return (
+            None
+            if privacy is None
+            else NoisyGradients(privacy, self.spec.weights, count_for_dp_sgd(settings, examples))
+        )
+
+    def _project(self) -> None:
+        """Apply the constraints of the weights that have some."""
+        if not self.spec.constrained:
+            return
+        places = [i for i, tensor in enumerate(self.spec.weights) if tensor.name in self.spec.constrained]
+        arguments = {signatures.weight(i): self._engine.weight(i).copy() for i in places}
+        projected = self._interpreter.get_signature_runner(signatures.PROJECT)(**arguments)
+        for i in places:
+            self._engine.weight(i)[...] = projected[signatures.weight(i)]
+
+    def _weighting(
+        self, x: Array, y: Mapping[str, Array], given: Array | None, *, is_training: bool
+    ) -> Weighting | None:
+        """Return the weights of the labels, or None if the program takes none. `given` are those of the examples."""
+        spec = self.spec
+        if not spec.weighted:
+            if given is not None:
+                raise DataInvalid(
+                    f"the examples have {SAMPLE_WEIGHT}, and task {spec.task!r} was built without: expected `weighted = True` in its file"
+                )
+            return None
+        if given is not None:
+            _check_array(SAMPLE_WEIGHT, given, (len(x), *spec.steps), None)
+        return weighting_of(
+            y[spec.y[0].name], spec.steps, self.counted(x), spec.class_weight if is_training else None, given
+        )
+
+    # --- checks -----------------------------------------------------------------------------------------------
+
+    def _checked_weights(self, weights: Mapping[str, Float32]) -> list[Float32]:
+        """Return the weights in the program's order."""
+        names = [tensor.name for tensor in self.spec.weights]
+        if weights.keys() != set(names):
+            raise DataInvalid(f"the weights are {sorted(weights)[:20]}: expected {names[:20]}")
+        for tensor in self.spec.weights:
+            _check_array(f"weight {tensor.name}", weights[tensor.name], tensor.shape, np.dtype(np.float32))
+        return [np.ascontiguousarray(weights[name]) for name in names]
+
+    def _check_x(self, x: Array) -> None:
+        """Check `x`. Images may be bytes, which a program converts into the same float32 numbers."""
+        if not len(x.shape):
+            raise DataInvalid("x is a number: expected an array of examples")
+        wanted = x.dtype if x.dtype == np.uint8 else np.dtype(self.spec.x.dtype)
+        _check_array("x", x, (len(x), *self.spec.x.shape), wanted)
+
+    def _checked(self, x: Float32, y: Mapping[str, Array]) -> dict[str, Array]:
+        """Return `y` in the program's order and dtype (labels are whole numbers on disk, and float32 in a program)."""
+        self._check_x(x)
+        names = [tensor.name for tensor in self.spec.y]
+        if not len(x) or y.keys() - {SAMPLE_WEIGHT} != set(names):
+            raise DataInvalid(f"{len(x)} examples with {sorted(y)}: expected at least one, with {names}")
+        for tensor in self.spec.y:
+            labels = y[tensor.name]
+            _check_array(tensor.name, labels, (len(x), *tensor.shape), None)
+            self._check_labels(tensor.name, labels, self.classes)
+        return {tensor.name: y[tensor.name].astype(tensor.dtype) for tensor in self.spec.y}
+
+
+def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:
+    """Yield a client's batches, all with the same learning rate. `x` is not used before it is checked."""
+    for rows in batches(len(x), settings, rng):
+        yield rows, settings.learning_rate
+
+
+def _batch(examples_of: Callable[[Rows], Part], weigh: Callable[[Rows], Float32] | None, rows: Rows) -> Batch:
+    weights = {} if weigh is None else {SAMPLE_WEIGHT: weigh(rows)}
+
+    def part(which: slice) -> Part:
+        x, labels = examples_of(rows[which])
+        return x, {**labels, **_rows(weights, which)}
+
+    return Batch(len(rows), part)
+
+
+def _rows(y: Mapping[str, Array], rows: Rows | slice) -> dict[str, Array]:
+    return {name: values[rows] for name, values in y.items()}
+
+
+def _check_array(what: str, array: Array, shape: Sequence[int], dtype: np.dtype[Any] | None) -> None:
+    if array.shape != tuple(shape) or (dtype is not None and array.dtype != dtype):
+        raise DataInvalid(f"{what} is {array.dtype} {list(array.shape)}: expected {dtype or 'any'} {list(shape)}")

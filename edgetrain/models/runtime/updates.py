@@ -1,0 +1,248 @@
+"""Create a client's update for one round. The same examples give the same file in a function and on a device."""
+
+import glob
+import secrets
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.pieces import Body
+from edgetrain.contracts import AUXILIARY, ClientSettings, RoundTerms, TaskSpec
+from edgetrain.contracts.learners import SUMS
+from edgetrain.errors import DataInvalid, TrainingFailed, UpdateLate, UpdateNotFinite
+from edgetrain.federated.bounds import (
+    check_norm,
+    check_values,
+    compute_norm,
+    compute_value_bound,
+    is_within_bound,
+    list_local_statistics,
+)
+from edgetrain.federated.learners.base import Step
+from edgetrain.federated.privacy.private_sums import privatize_update
+from edgetrain.federated.protocol.assignment import Assignment
+from edgetrain.federated.protocol.formats import get_update_format
+from edgetrain.federated.strategies.client import ClientState
+from edgetrain.federated.strategies.client_sides import create_client_side
+from edgetrain.federated.sums.integers import check_sums
+from edgetrain.models.runtime.client_side import run_client_side
+from edgetrain.models.runtime.learners import sum_examples
+from edgetrain.models.runtime.optimizers import Adam
+from edgetrain.models.runtime.own_data import Inputs, as_array
+from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.steps import Correction, Rows
+from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
+
+Tensors = Mapping[str, npt.NDArray[np.float32]]
+LARGEST: Final = float(np.finfo(np.float32).max)
+
+
+@dataclass(frozen=True)
+class TrainedUpdate:
+    """The update's file, and the loss on the client's own examples, which a private run does not receive.
+
+    `state` stays with the client, which continues with it if the update counts.
+    """
+
+    file: Body
+    num_examples: int
+    loss: float | None
+    state: ClientState = field(default_factory=dict)
+    #: A trainer's own figures, from its first training. No run with noise receives them.
+    train_metrics: dict[str, float] | None = None
+
+    @cached_property
+    def body(self) -> bytes:
+        """Return the file as bytes, which may take its size in memory once more."""
+        return bytes(self.file)
+
+
+@dataclass(frozen=True)
+class OwnChoices:
+    """A client's own choices: its update's weight in `examples`, `draws` in place of the seed's, and `changed` settings.
+
+    If the trainer counts its examples itself, `accepted` converts their number into that weight.
+    """
+
+    examples: int
+    draws: np.random.Generator | None = None
+    changed: Callable[[ClientSettings], ClientSettings] = lambda settings: settings
+    accepted: Callable[[int], int] = lambda examples: examples
+
+
+def make_update(
+    program: Program,
+    base: Tensors,
+    x: Inputs,
+    y: Mapping[str, npt.NDArray[Any]],
+    assignment: Assignment,
+    *,
+    deadline: float,
+    state: ClientState | None = None,
+    code: bytes = b"",
+    clock: Callable[[], float] = time.time,
+    choices: OwnChoices | None = None,
+    note: Callable[[str], None] = lambda _: None,
+    data_id: str = "",
+) -> TrainedUpdate:
+    """Train from `base`, the round's global model, and return the update. `deadline` is in seconds of `clock`.
+
+    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own. `note` gets sentences that only the
+    owner of the examples may read. `data_id` is their checksum, by which a learner may keep results for the next round.
+
+    Raises:
+        DataInvalid: the examples do not match the program.
+        StrategyInvalid: the strategy's client side fails.
+        TrainingFailed: the loss is not finite.
+        UpdateLate: the deadline passed first.
+        UpdateRefused: the aggregator would refuse the update, so it need not be sent.
+    """
+    if program.spec.learner is not None:
+        return _make_sums_update(program, base, x, y, assignment, data_id, lambda: clock() > deadline)
+    client, terms, own = assignment.client, assignment.terms, choices or OwnChoices(len(x))
+    rng, examples = own.draws or assignment.draws(), own.examples
+    figures: list[dict[str, float] | None] = []
+
+    def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
+        nonlocal examples
+        try:
+            outcome = program.train(
+                start,
+                x,
+                y,
+                own.changed(settings),
+                rng,
+                deadline=deadline,
+                optimizer=adam,
+                correction=correction,
+                clock=clock,
+                round_number=terms.round,
+            )
+        except TrainingFailed as error:
+            if terms.privacy is None:
+                raise
+            raise UpdateNotFinite(str(error), client=client) from error  # see `RunInput.quorum_of`
+        if outcome.stopped or clock() > deadline:
+            raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
+        if outcome.examples is not None:
+            examples = own.accepted(outcome.examples)
+        figures.append(
+            outcome.train_metrics if terms.privacy is None and terms.settings.example_privacy is None else None
+        )
+        is_noised = terms.privacy is not None and program.spec.trainer is not None
+        for sentence in (*outcome.notes, *(_unchanged(start, outcome.weights) if is_noised else ())):
+            note(sentence)
+        return outcome
+
+    _check_auxiliary(program.spec, terms, base)
+    client_side = create_client_side(terms.settings, code)
+    if client_side is not None:
+        done = run_client_side(client_side, program.spec, base, assignment, own.examples, state or {}, run)
+        update = _encoded(program.spec, assignment, done.delta, examples, done.loss)
+        # A user's strategy may reuse the arrays that it returns for the next client, so its file is copied.
+        return replace(
+            update, file=update.body if code else update.file, state=done.state, train_metrics=next(iter(figures), None)
+        )
+    outcome = run(base, terms.settings, None, None)
+    delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
+    return replace(_encoded(program.spec, assignment, delta, examples, outcome.loss), train_metrics=figures[0])
+
+
+def _make_sums_update(
+    program: Program,
+    base: Tensors,
+    x: Inputs,
+    y: Mapping[str, npt.NDArray[Any]],
+    assignment: Assignment,
+    data_id: str,
+    is_late: Callable[[], bool],
+) -> TrainedUpdate:
+    """Return the update of a task with a learner."""
+    terms, spec = assignment.terms, program.spec
+    if terms.learner is None or not isinstance(program, TrainingProgram):
+        raise DataInvalid("task.json has a learner: expected a round that names it, and no trainer")
+    if terms.privacy is not None or terms.settings.example_privacy is not None:
+        raise DataInvalid("the round has differential privacy, which does not cover a learner's sums")
+    found = sum_examples(program, base, as_array(x), y, Step(terms.round, terms.seed), data_id=data_id, is_late=is_late)
+    if found is None:
+        raise UpdateLate("the round's deadline passed while the examples were summed", client=assignment.client)
+    check_sums(found.sums, len(x), terms.learner.max_term, client=assignment.client)
+    file = get_update_format(terms).encode({SUMS: found.sums}, spec.exchanged(terms.settings), assignment, len(x))
+    return TrainedUpdate(file, len(x), found.loss)
+
+
+def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:
+    """Return a note about the weights that a trainer has left as they were, unless it has left all."""
+    names = [name for name, values in trained.items() if np.array_equal(values, start[name])]
+    if len(names) in (0, len(trained)):
+        return ()
+    shown = names[0] + (f" and {len(names) - 1:,} other weights" if names[1:] else "")
+    more = ", ..." if len(names) > 1 else ""
+    return (
+        f"train has not changed {shown}, but a private run adds noise to all weights that travel. If they are frozen, name them in "
+        f'the trainer\'s file: frozen = ["{glob.escape(names[0])}"{more}]',
+    )
+
+
+def sample_for(terms: RoundTerms, examples: int) -> Rows | None:
+    """Return as many rows as a round accepts from one client, or None for all. Each round draws others."""
+    if examples <= terms.max_examples:
+        return None
+    return np.sort(np.random.default_rng([terms.seed, terms.round]).choice(examples, terms.max_examples, replace=False))
+
+
+def empty_update(spec: TaskSpec, assignment: Assignment, state: ClientState | None = None) -> TrainedUpdate:
+    """Return the update of a client without examples: zeros, with the round's noise and masks. Its `state` stays as it is."""
+    zeros = {
+        tensor.name: np.zeros(tensor.shape, np.float32) for tensor in spec.exchanged(assignment.terms.settings).weights
+    }
+    return replace(_encoded(spec, assignment, zeros, 0, None), state=state or {})
+
+
+def _encoded(
+    spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
+) -> TrainedUpdate:
+    """Protect, check and encode the difference to the global model. The update may share its memory."""
+    client, terms, reported = assignment.client, assignment.terms, assignment.get_reported_examples(examples)
+    kept = list_local_statistics(spec, terms.norm_statistics)
+    for name in kept:
+        delta[name] = np.zeros_like(delta[name])
+    if terms.privacy is not None:
+        for name, part in delta.items():  # an infinite update cannot be clipped, and would look finite after the noise
+            check_values(name, part, LARGEST, client=client, advice=spec.rate_advice)
+        seed = secrets.token_bytes(32)  # of noise that nobody else may know
+        delta = privatize_update(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
+        loss = None
+    _check_bounds(spec, terms, client, delta, reported)
+    file = get_update_format(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
+    return TrainedUpdate(file, examples, loss)
+
+
+def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
+    """Raise `DataInvalid` if the global model has other auxiliary tensors than the terms ask for, or noise would not cover them."""
+    found = {name: values.shape for name, values in base.items() if AUXILIARY in name}
+    wanted = {tensor.name: tensor.shape for tensor in spec.exchanged(terms.settings).weights[len(spec.weights) :]}
+    if found != wanted:
+        raise DataInvalid(
+            f"the global model has {len(found)} auxiliary tensors: expected {len(wanted)}, in the shapes of the round's terms"
+        )
+    if wanted and terms.privacy is not None:
+        raise DataInvalid("the round has auxiliary tensors, which its privacy does not cover")
+
+
+def _check_bounds(spec: TaskSpec, terms: RoundTerms, client: str, delta: Tensors, examples: int) -> None:
+    """Check the bounds that the aggregator checks again, so that a client notices first."""
+    statistics, advice = spec.exchanged(terms.settings).statistics, spec.rate_advice
+    bounds = {name: compute_value_bound(name, statistics, terms.number_format, examples) for name in delta}
+    if beyond := [name for name, part in delta.items() if not is_within_bound(part, bounds[name])]:
+        # The worst one, so that the limit which the message proposes suffices for all.
+        name = beyond[int(np.argmax([float(np.abs(delta[name]).max()) / bounds[name] for name in beyond]))]
+        check_values(name, delta[name], bounds[name], is_statistic=name in statistics, client=client, advice=advice)
+    if terms.max_update_norm is not None:
+        norm = compute_norm(delta[tensor.name] for tensor in spec.weights)
+        check_norm(norm, terms.max_update_norm, client=client, advice=advice)

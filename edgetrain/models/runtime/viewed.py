@@ -1,0 +1,32 @@
+"""Provide what a program's steps take for new views of a client's images (`ClientSettings.views`)."""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.models.detection.views import Views, stacked
+from edgetrain.models.runtime.features import Features, Rows
+
+
+class Viewed:
+    """A new view for each row of the planned batches, in their order.
+
+    Frozen layers cost the same for a part of their batch as for all of it, so the batch of each thread is filled with the views of later
+    steps.
+    """
+
+    def __init__(self, views: Views, planned: Iterable[Rows], features: Features, rng: np.random.Generator) -> None:
+        self._views, self._rows, self._features, self._rng = views, chain.from_iterable(planned), features, rng
+        self._examples = self._all()
+
+    def take(self, count: int) -> tuple[Array, Array]:
+        """Return the inputs and the objects of the next `count` rows."""
+        x, objects = zip(*islice(self._examples, count), strict=True)
+        return np.stack(x), np.stack(objects)
+
+    def _all(self) -> Iterator[tuple[Array, Array]]:
+        while some := [self._views.of(row, self._rng) for row in islice(self._rows, self._features.at_once)]:
+            images, objects = stacked(some)
+            yield from zip(self._features.compute_views(images), objects, strict=True)

@@ -1,0 +1,196 @@
+"""Adapt a model's first layer to other inputs, and to other scales of them. A new input starts without effect."""
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import PlanStep, TaskSpec
+from edgetrain.inputs.tables.columns import Number
+from edgetrain.inputs.tables.matching import InputMatch, OldInput
+from edgetrain.models.warm_start.frozen import Front, compare_features, measure_normalization
+from edgetrain.models.warm_start.layers import (
+    LINEAR,
+    OFFSET,
+    PLACE,
+    SCALE,
+    CannotCarry,
+    Change,
+    Layer,
+    Shapes,
+    Weights,
+    find_axes,
+    get_layer,
+    make_scaling,
+    resize,
+    trace_inputs,
+)
+
+RESTORE: Final = "restore its columns and their scales, which are in its task.json"
+#: A shift of a standardised input up to this is rounding.
+NO_SHIFT: Final = 1e-5
+
+
+def plan_inputs(
+    old: TaskSpec, new: TaskSpec, match: InputMatch | None, fronts: tuple[Front, Front] | None, shapes: Shapes
+) -> Change | None:
+    """Return the change of the first layer, if it needs one, and record its new `shapes`.
+
+    Raises:
+        CannotCarry: that layer, or the scaling before it, is not known.
+    """
+    starts = make_scaling(old.seen.shape), make_scaling(new.seen.shape)
+    if old.features or new.features:
+        if fronts is not None:
+            own, other = map(measure_normalization, (old, new), fronts)
+            if own is not None and other is not None:
+                return _plan_first_layer(old, new, match, (own, other), shapes)
+        if match is not None and not match.keeps_places:
+            raise CannotCarry("the columns have changed, and frozen layers read them", RESTORE)
+        if fronts is None or (old.x, old.features) != (new.x, new.features):
+            _check_column_scales(match)
+            return None
+        match, starts = None, (compare_features(new, *fronts), starts[1])
+    return _plan_first_layer(old, new, match, starts, shapes)
+
+
+def _plan_first_layer(
+    old: TaskSpec, new: TaskSpec, match: InputMatch | None, starts: tuple[Array, Array], shapes: Shapes
+) -> Change | None:
+    """Do the same as `plan_inputs`, given the scalings that the two models' trainable parts get."""
+    if match is None and old.seen.shape != new.seen.shape:
+        return None
+    before, after = map(trace_inputs, (old, new), starts)
+    if not before or not after:
+        _check_column_scales(match)
+        if not _keeps_scales(match, *starts):
+            raise CannotCarry("its frozen layers have other scales, and its next layer is not known", "restore them")
+        return None if match is None or match.keeps_places else _plan_by_shape(old, new, match, shapes)
+    (step, own), (other_step, other) = before[0], after[0]
+    is_single = len(before) == len(after) == 1 and step.operator == other_step.operator
+    if is_single and step.operator == "dense" and match is not None:
+        return _plan_dense(get_layer(old, step), match, own.reshape(-1, 3), other.reshape(-1, 3), shapes)
+    if match is None or match.keeps_places:
+        if {one.tobytes() for _, one in before} == {one.tobytes() for _, one in after}:
+            return None
+        if is_single and step.operator in LINEAR and np.array_equal(own[..., PLACE], other[..., PLACE]):
+            return _plan_rescaling(get_layer(old, step), step, own, other)
+    elif is_single and step.operator == "batch_normalization" and _keeps_scales(match, own, other):
+        return _plan_by_shape(old, new, match, shapes)
+    first = listed([step.operator for step, _ in after])
+    raise CannotCarry(
+        f"the inputs or their scales have changed, and the model reads them with {first} instead of one Dense layer",
+        "restore the layers before that" if match is None else RESTORE,
+    )
+
+
+def _plan_dense(layer: Layer, match: InputMatch, old: Array, new: Array, shapes: Shapes) -> Change | None:
+    """Plan a dense layer that read the scaling `old` [rows, 3], and now reads `new`."""
+    if np.array_equal(old, new) and match.inputs == tuple(OldInput({at: 1.0}) for at in range(match.new.width)):
+        return None
+    rows = {int(place): row for row, place in enumerate(new[:, PLACE]) if new[row, SCALE]}
+    columns = [column for column in match.old.columns for _ in range(len(column.scales) + column.gaps)]
+    terms, shifts = list[tuple[int, int, float]](), np.zeros(len(old))
+    for row, (place, scale, offset) in enumerate(old):
+        one, column = match.inputs[int(place)], columns[int(place)]
+        if not one.factors and isinstance(column, Number) and column.mean is None:
+            continue  # only the model knows the mean of this removed column, which it scales to 0
+        if not one.factors.keys() <= rows.keys():
+            raise CannotCarry(f"the model no longer reads column {column.name}", "remove that column from the task")
+        own = [(row, rows[at], scale * factor / new[rows[at], SCALE]) for at, factor in one.factors.items()]
+        shifts[row] = scale * one.offset + offset - sum(factor * new[to, OFFSET] for _, to, factor in own)
+        terms += own
+    _check_shifts(layer, shifts)
+    resize(shapes, layer.kernel, 0, len(new))
+
+    def change(weights: Weights, _: Mapping[str, Array]) -> None:
+        kernel = weights[layer.kernel].astype(np.float64)
+        weights[layer.kernel] = np.zeros((len(new), kernel.shape[1]))
+        for row, to, factor in terms:
+            weights[layer.kernel][to] += factor * kernel[row]
+        if layer.bias is not None:
+            weights[layer.bias] = weights[layer.bias] + (shifts[:, None] * kernel).sum(0)
+
+    return change
+
+
+def _plan_rescaling(layer: Layer, step: PlanStep, old: Array, new: Array) -> Change:
+    """Plan a linear layer whose inputs keep their places, and have the scaling `new` instead of `old`."""
+    rows = old[..., SCALE].size if step.operator == "dense" else old.shape[2]
+    old, new = old.reshape(-1, rows, 3), new.reshape(-1, rows, 3)
+    if not (new[..., SCALE].all() and all(np.allclose(one[..., SCALE:], one[0, :, SCALE:]) for one in (old, new))):
+        raise CannotCarry(f"{layer.kernel} cannot make up for the new scales of its inputs", "restore the scales")
+    factors = old[0, :, SCALE] / new[0, :, SCALE]
+    shifts = old[0, :, OFFSET] - factors * new[0, :, OFFSET]
+    _check_shifts(layer, shifts, is_padded=step.padding == "same")
+
+    def change(weights: Weights, _: Mapping[str, Array]) -> None:
+        kernel = weights[layer.kernel]
+        weights[layer.kernel] = factors[:, None] * kernel
+        if layer.bias is not None:
+            weights[layer.bias] = weights[layer.bias] + (shifts[:, None] * kernel).reshape(-1, kernel.shape[-1]).sum(0)
+
+    return change
+
+
+def _plan_by_shape(old: TaskSpec, new: TaskSpec, match: InputMatch, shapes: Shapes) -> Change:
+    """Move the rows of the first matrix, and of the vectors before it, if no other axis has the size of the inputs."""
+    axes, pairs = find_axes(old, new, (match.old.width, match.new.width), -2), _pair_inputs(match)
+    names = [name for name, _ in axes]
+    if names != [*shapes][: len(names)] or [len(shapes[name]) for name in names] != [*[1] * (len(names) - 1), 2]:
+        raise CannotCarry(
+            f"the columns have changed, and the shapes do not show which weights read them ({listed(names) or 'none'} may)",
+            RESTORE,
+        )
+    for name, axis in axes:
+        resize(shapes, name, axis, match.new.width)
+
+    def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
+        for name, axis in axes:
+            rows = np.moveaxis(weights[name], axis, 0)
+            moved = fresh[name].copy() if rows.ndim == 1 else np.zeros((match.new.width, rows.shape[1]))
+            moved[[*pairs.values()]] = rows[[*pairs]]
+            weights[name] = np.moveaxis(moved, 0, axis)
+
+    return change
+
+
+def _pair_inputs(match: InputMatch) -> dict[int, int]:
+    """Return the new position for the old position of each input that remains."""
+    return {at: next(iter(one.factors)) for at, one in enumerate(match.inputs) if one.factors}
+
+
+def _keeps_scales(match: InputMatch | None, old: Array, new: Array) -> bool:
+    """Return whether two scalings have all inputs in their order, and treat those that remain alike."""
+    if match is None:
+        return np.array_equal(old, new)
+    old, new, pairs = old.reshape(-1, 3), new.reshape(-1, 3), _pair_inputs(match)
+    in_order = [old[:, PLACE].tolist(), new[:, PLACE].tolist()] == [
+        [*range(match.old.width)],
+        [*range(match.new.width)],
+    ]
+    return in_order and np.array_equal(old[[*pairs], SCALE:], new[[*pairs.values()], SCALE:])
+
+
+def _check_column_scales(match: InputMatch | None) -> None:
+    """Refuse a column with another mean or deviation, for a model that may or may not standardise with them."""
+    if match is None:
+        return
+    old, new = match.old, match.new
+    names = [column.name for column in old.columns for _ in range(len(column.scales) + column.gaps)]
+    pairs = _pair_inputs(match).items()
+    if changed := [
+        names[at] for at, to in pairs if (old.means[at], old.variances[at]) != (new.means[to], new.variances[to])
+    ]:
+        raise CannotCarry(
+            f"the mean or deviation of {listed(changed)} has changed, and it is not known how this model uses them",
+            "copy the earlier values from its task.json into the task's `columns`",
+        )
+
+
+def _check_shifts(layer: Layer, shifts: Array, *, is_padded: bool = False) -> None:
+    if (layer.bias is None or is_padded) and np.abs(shifts).max() > NO_SHIFT:
+        why = "pads them with zeros" if is_padded else "has no bias"
+        raise CannotCarry(f"the inputs have other means, and the layer of {layer.kernel} {why}", "restore the means")

@@ -1,0 +1,117 @@
+"""Find a model's first and last layers, and the fixed scaling around them, in its `task.json`."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import PlanStep, TaskSpec
+
+LINEAR: Final = ("dense", "pointwise", "convolution")
+#: Operators that change no number at inference.
+NEUTRAL: Final = ("flatten", "reshape", "dropout")
+#: A result that only scales the input is an array [height, width, channels, 3]: each number is input PLACE times SCALE plus OFFSET.
+PLACE, SCALE, OFFSET = range(3)
+
+Weights = dict[str, Array]
+Shapes = dict[str, tuple[int, ...]]
+#: Replaces some of the carried weights. Its second argument has the new model's initial weights.
+Change = Callable[[Weights, Mapping[str, Array]], None]
+
+
+class CannotCarry(Exception):
+    """The weights of a version cannot be carried over. The message has the cause and the remedy."""
+
+    def __init__(self, cause: str, remedy: str) -> None:
+        super().__init__(f"{cause}: {remedy}, or leave out base_version to train from the start")
+
+
+@dataclass(frozen=True)
+class Layer:
+    """The names of a linear layer's weights."""
+
+    kernel: str
+    bias: str | None = None
+
+
+def get_layer(spec: TaskSpec, step: PlanStep) -> Layer:
+    """Return the layer of one of a plan's `LINEAR` steps."""
+    return Layer(*(spec.weights[at].name for at in step.weights))
+
+
+def make_scaling(shape: Sequence[int], scale: Array | float = 1.0, offset: Array | float = 0.0) -> Array:
+    """Return the scaling of an example whose numbers keep their places."""
+    image = (1, 1, 1, *shape)[-3:]
+    return np.stack(np.broadcast_arrays(np.arange(np.prod(shape)), scale, offset), -1).reshape(-1, *image[1:], 3)
+
+
+def trace_inputs(spec: TaskSpec, start: Array) -> list[tuple[PlanStep, Array]]:
+    """Return the first steps that do more than scale or rearrange the plan's input `start`, each with the scaling that it reads."""
+    scalings, first = {0: start}, list[tuple[PlanStep, Array]]()
+    for number, step in enumerate(spec.plan, 1):
+        read = [scalings[source] for source in step.sources if source in scalings]
+        if read and (result := _pass_through(spec, step, read)) is not None:
+            scalings[number] = result
+        else:
+            first += [(step, scaling) for scaling in read]
+    return first
+
+
+def trace_outputs(spec: TaskSpec) -> tuple[PlanStep, Array, Array]:
+    """Return the last step of a plan that does more than scale, and the factors and offsets that follow it."""
+    step, scale, offset = spec.plan[-1], np.ones(1), np.zeros(1)
+    while (own := _read_scaling(spec, step)) is not None and step.sources[0]:
+        if len({scale.size, offset.size, own[0].size, own[1].size} - {1}) > 1:
+            break
+        scale, offset = scale * own[0].ravel(), offset + scale * own[1].ravel()
+        step = spec.plan[step.sources[0] - 1]
+    return step, scale, offset
+
+
+def find_axes(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], keras_axis: int) -> list[tuple[str, int]]:
+    """Return each weight and axis that has these two `sizes` in the two models. Of Keras's kernels, only `keras_axis` counts."""
+    shapes = {tensor.name: tensor.shape for tensor in new.weights}
+    return [
+        (tensor.name, axis)
+        for tensor in old.weights
+        for axis, extents in enumerate(zip(tensor.shape, shapes.get(tensor.name, ()), strict=False))
+        if extents == sizes and (new.trainer is not None or axis == keras_axis % len(tensor.shape))
+    ]
+
+
+def resize(shapes: Shapes, name: str, axis: int, size: int) -> None:
+    """Record that a change gives an axis of a weight this size."""
+    shape = [*shapes[name]]
+    shape[axis] = size
+    shapes[name] = tuple(shape)
+
+
+def _pass_through(spec: TaskSpec, step: PlanStep, read: Sequence[Array]) -> Array | None:
+    """Return the scaling that a step makes of those that it reads, or None if it computes something else."""
+    if step.operator == "concatenate" and len(read) == len(step.sources):
+        return np.concatenate(read, 2)
+    if step.operator == "crop" and step.shape is not None and min(step.start) >= 0:
+        part = read[0][tuple(slice(at, at + size) for at, size in zip(step.start, step.shape, strict=True))]
+        return part if part.shape[:-1] == step.shape else None
+    if step.operator in ("flatten", "reshape"):
+        return read[0].reshape(*(step.shape or (1, 1, -1)), 3)
+    if (own := _read_scaling(spec, step)) is None:
+        return None
+    place, scale, offset = np.moveaxis(read[0], -1, 0)
+    return np.stack([place, scale * own[0], offset * own[0] + own[1]], -1)
+
+
+def _read_scaling(spec: TaskSpec, step: PlanStep) -> tuple[Array, Array] | None:
+    """Return the constant factor and offset that a step applies to its first source, if it does nothing else."""
+    if step.relu or step.activation:
+        return None
+    if step.operator in ("rescaling", *NEUTRAL):
+        return np.array(step.scale), np.array(step.offset)
+    if step.operator not in ("add", "multiply") or len(step.sources) != 2 or not step.sources[1]:
+        return None
+    if (other := spec.plan[step.sources[1] - 1]).operator != "constant":
+        return None
+    values = np.reshape(other.values, other.shape if other.shape and len(other.values) > 1 else -1)
+    return (np.ones(1), values) if step.operator == "add" else (values, np.zeros(1))

@@ -1,0 +1,124 @@
+"""Adapt a model's last layer to other classes, and to another scale of the numbers that it predicts."""
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import TaskSpec
+from edgetrain.inputs.tables.matching import NameMatch
+from edgetrain.limits import NEVER_LOGIT
+from edgetrain.models.detection.centres import BOX_NUMBERS
+from edgetrain.models.warm_start.layers import (
+    LINEAR,
+    CannotCarry,
+    Change,
+    Layer,
+    Shapes,
+    Weights,
+    find_axes,
+    get_layer,
+    resize,
+    trace_outputs,
+)
+
+#: The logits of two classes, as multiples of a single logit.
+OF_SINGLE_LOGIT: Final = (-0.5, 0.5)
+
+
+def plan_outputs(
+    old: TaskSpec, new: TaskSpec, classes: NameMatch, shapes: Shapes, *, only_old: bool = False
+) -> Change | None:
+    """Return the change of the last layer, if it needs one, and record its new `shapes`.
+
+    Raises:
+        CannotCarry: that layer is not known, or cannot make up for another scale.
+    """
+    sizes = _count_outputs(old), _count_outputs(new)
+    is_same = classes.is_same and sizes[0] == sizes[1]
+    scalings, layers, axis = [(np.ones(1), np.zeros(1))] * 2, None, -1
+    if old.plan and new.plan:
+        traced = trace_outputs(old), trace_outputs(new)
+        steps, scalings = [one[0] for one in traced], [one[1:] for one in traced]
+        is_rescaled = not all(map(np.array_equal, *scalings))
+        is_same &= not is_rescaled
+        if all(
+            step.operator in LINEAR
+            and spec.weights[step.weights[0]].shape[-1] == size
+            and {scale.size, offset.size} <= {1, size}
+            and scale.all()
+            for spec, (step, scale, offset), size in zip((old, new), traced, sizes, strict=True)
+        ):
+            layers = get_layer(old, steps[0]), get_layer(new, steps[1])
+        is_uniform = all(values.size == 1 for scaling in scalings for values in scaling)
+        if layers is None or layers[0].bias is None or any(step.relu or step.activation for step in steps):
+            if is_rescaled or not (is_same or is_uniform):
+                raise CannotCarry(
+                    "the scale of the outputs has changed, and the last layer is not linear with a bias",
+                    "restore the scaling after that layer",
+                )
+            scalings = [(np.ones(1), np.zeros(1))] * 2
+    if is_same:
+        return None
+    if layers is None:
+        found, axis = _find_by_shape(old, new, sizes, shapes)
+        layers = found, found
+    (layer, new_layer), ((scale, offset), (new_scale, new_offset)) = layers, scalings
+    resize(shapes, layer.kernel, axis, sizes[1])
+    if layer.bias is not None:
+        resize(shapes, layer.bias, 0, sizes[1])
+
+    def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
+        kernel = move_outputs(np.moveaxis(weights[layer.kernel], axis, -1) * scale, np.zeros(sizes[1]), classes, new)
+        weights[layer.kernel] = np.moveaxis(kernel / new_scale, -1, axis)
+        if layer.bias is not None and new_layer.bias is not None:
+            initial = fresh[new_layer.bias] * new_scale + new_offset
+            bias = move_outputs(weights[layer.bias] * scale + offset, initial, classes, new)
+            if only_old:
+                bias[[classes.new.index(name) for name in classes.added]] += NEVER_LOGIT
+            weights[layer.bias] = (bias - new_offset) / new_scale
+
+    return change
+
+
+def move_outputs(values: Array, initial: Array, classes: NameMatch, new: TaskSpec) -> Array:
+    """Rearrange the last axis of a weight for the new labels. A new one gets its `initial` value.
+
+    In a classifier it gets the mean of the old classes instead. That is never the largest logit, so no answer changes.
+    """
+    if classes.is_same and values.shape[-1] == len(initial):
+        return values
+    if values.shape[-1] < len(classes.old):
+        values = values * np.array(OF_SINGLE_LOGIT)
+    moved = np.empty((*values.shape[:-1], max(len(initial), len(classes.new))))
+    moved[...] = values.mean(-1, keepdims=True) if new.kind == "classification" else initial
+    moved[..., [*classes.pairs.values()]] = values[..., [*classes.pairs]]
+    moved[..., len(classes.new) :] = values[..., len(classes.old) :]  # a detector's box
+    return np.diff(moved) if len(initial) < len(classes.new) else moved
+
+
+def _count_outputs(spec: TaskSpec) -> int:
+    """Return the size of the last axis of a model's answer."""
+    last = spec.weights[-1].shape[-1:] if spec.weights else ()
+    if spec.kind == "classification" and len(spec.labels) == len(OF_SINGLE_LOGIT) and last == (1,):
+        return 1
+    return (len(spec.labels) or sum(last)) + BOX_NUMBERS * (spec.kind == "detection")
+
+
+def _find_by_shape(old: TaskSpec, new: TaskSpec, sizes: tuple[int, int], shapes: Shapes) -> tuple[Layer, int]:
+    """Return the last kernel with its bias, and its axis of outputs, if no other axis has the size of the outputs."""
+    axes = sorted(find_axes(old, new, sizes, -1), key=lambda found: -len(shapes[found[0]]))
+    names = [name for name, _ in axes]
+    is_one_layer = [len(shapes[name]) > 1 for name in names] in ([True], [True, False])
+    has_own_layout = new.trainer is not None and new.kind == "detection"
+    if has_own_layout or not is_one_layer or {*names} != {*[*shapes][-len(names) :]}:
+        remedy = f"restore the labels {listed(old.labels)}"
+        if new.trainer is not None:
+            remedy += ", let initial_weights return its downloaded weights in the new order"
+        raise CannotCarry(
+            f"the labels have changed, and the shapes do not show which weights belong to them ({listed(names) or 'none'} may)",
+            remedy,
+        )
+    return Layer(*names), axes[0][1]

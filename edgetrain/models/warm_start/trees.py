@@ -1,0 +1,93 @@
+"""Renumber the features, categories and scores of a forest for a task with other columns or labels."""
+
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import TaskSpec
+from edgetrain.federated.learners.trees.features import Feature, list_features
+from edgetrain.federated.learners.trees.forest import BY_NODE, Forest
+from edgetrain.federated.learners.trees.objective import Objective
+from edgetrain.inputs.tables.matching import InputMatch, NameMatch
+from edgetrain.limits import NEVER_LOGIT
+from edgetrain.models.warm_start.layers import CannotCarry, Change, Weights
+from edgetrain.models.warm_start.outputs import move_outputs
+
+
+def plan_trees(
+    old: TaskSpec, new: TaskSpec, classes: NameMatch, inputs: InputMatch | None, *, only_old: bool
+) -> Change | None:
+    """Return the change of a forest, if it needs one. For the arguments and errors see `plan_carry`."""
+    if old.is_standalone != new.is_standalone:
+        was, now = ("trees", "a network") if old.is_standalone else ("a network", "trees")
+        raise CannotCarry(f"it has {was}, and the task now has {now}", f"choose a version with {now}")
+    if old.kind != new.kind:
+        raise CannotCarry(f"it is for {old.kind}, and the task is now for {new.kind}", "choose another version")
+    before, after = list_features(old), list_features(new)
+    layouts = [[(one.input, one.categories, one.mark) for one in features] for features in (before, after)]
+    if inputs is None and layouts[0] != layouts[1]:
+        raise CannotCarry("the inputs have changed, and have no names to match them by", "restore them")
+    if classes.is_same and layouts[0] == layouts[1] and (inputs is None or inputs.keeps_places):
+        return None
+
+    def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
+        forest = Forest.read(weights, before, Objective(old).outputs)
+        weights.update({name: tensor.copy() for name, tensor in forest.to_tensors().items()})
+        for name in ("value", "bias", "deviation"):
+            weights[name] = move_outputs(weights[name], fresh["bias"], classes, new)
+        if new.kind != "regression":
+            weights["deviation"] = np.ones_like(fresh["deviation"])
+        if only_old:
+            weights["bias"][[classes.new.index(name) for name in classes.added]] += NEVER_LOGIT
+        if inputs is not None:
+            places = [next(iter(one.factors), -1) for one in inputs.inputs]
+            weights["subsets"] = fresh["subsets"]
+            _skip_splits(weights, _move_splits(weights, forest, before, after, places))
+
+    return change
+
+
+def _move_splits(
+    weights: Weights, forest: Forest, before: Sequence[Feature], after: Sequence[Feature], places: Sequence[int]
+) -> dict[int, int]:
+    """Point the splits to the new features. `places` has each old input's new position, or -1.
+
+    A new category goes where unknown words go. For a split of a removed feature, return the child that its mean or such a word reaches.
+    """
+    owners = {one.input + at: number for number, one in enumerate(after) for at in range(one.categories or 1)}
+    subsets, children = [weights["subsets"][0]], dict[int, int]()
+    for node in np.flatnonzero(forest.left != np.arange(len(forest.left))).tolist():
+        old, turns = before[forest.feature[node]], forest.subsets[forest.subset[node]]
+        own = places[old.input : old.input + (old.categories or 1)]
+        usual = int(turns[0] if old.categories else np.float32(old.mean) > forest.threshold[node])
+        if max(own) < 0:
+            children[node] = int(forest.left[node]) + usual
+            continue
+        weights["feature"][node], new = owners[max(own)], after[owners[max(own)]]
+        if old.categories:
+            codes, row = np.zeros(new.categories + 2, np.intp), np.zeros_like(subsets[0])
+            codes[-1] = (old.categories + 1) * (old.mark >= 0)
+            for code, place in enumerate(own, 1):
+                if place >= 0:
+                    codes[place - new.input + 1] = code
+            row[: len(codes)], weights["subset"][node] = turns[codes], len(subsets)
+            subsets.append(row)
+        elif old.mark < 0:  # its gaps were filled with the mean
+            weights["missing_right"][node] = usual
+    weights["subsets"] = np.stack(subsets)
+    return children
+
+
+def _skip_splits(weights: Weights, children: Mapping[int, int]) -> None:
+    """Replace nodes by one of their children, and drop the nodes that no example reaches any longer."""
+    nodes, sources = np.arange(len(weights["left"])), np.arange(len(weights["left"]))
+    for node in sorted(children, reverse=True):
+        sources[node] = sources[children[node]]
+    is_leaf = weights["left"][sources] == sources
+    left, is_reached = np.where(is_leaf, nodes, weights["left"][sources]), np.isin(nodes, weights["roots"])
+    for node in np.flatnonzero(~is_leaf).tolist():
+        is_reached[left[node] : left[node] + 2] |= is_reached[node]
+    places = is_reached.cumsum() - 1
+    weights.update({name: weights[name][sources[is_reached]] for name in BY_NODE})
+    weights.update(left=places[left[is_reached]], roots=places[weights["roots"]])

@@ -1,0 +1,1 @@
+"""What the operator's Lambda functions do: run rounds and central trainings, answer the API, and watch the fleet."""

@@ -1,0 +1,17 @@
+"""`GET /changes`: return the record of changes in pages, newest first."""
+
+from edgetrain.server.api.callers import check_operator
+from edgetrain.server.api.http import Request, Response, fresh, read_query
+from edgetrain.server.api.queries import ChangesQuery
+from edgetrain.server.state.changes import ChangeStore
+
+
+def list_changes(store: ChangeStore, request: Request) -> Response:
+    """Return one page.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or a parameter is wrong.
+    """
+    check_operator(request, "fleet")
+    query = read_query(request, ChangesQuery)
+    return fresh(store.page(query.limit, query.next))

@@ -1,0 +1,30 @@
+"""The route with which operators read the record of changes."""
+
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.common.grants import Access, Rows
+from edgetrain.contracts.changes import ChangesDocument
+from edgetrain.server.api import queries
+from edgetrain.server.api.fleet.routes import FOR_OPERATORS, OPERATORS
+from edgetrain.server.api.routes.base import STATE_TABLE, STORED, ApiRoute, Function, Reply
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListChanges": ApiRoute(
+        "GET /changes",
+        "changes",
+        "Who has changed what through the API, newest first",
+        {200: Reply("One page", ChangesDocument)},
+        ("not_an_operator", *STORED),
+        FOR_OPERATORS,
+        OPERATORS,
+        query=queries.ChangesQuery,
+        # The only function that reads the record. It cannot write it.
+        function=Function(
+            access=Access(state_table=(Rows(actions=("Query",), partitions=(keys.DYNAMO_CHANGES,)),)),
+            variables=(STATE_TABLE,),
+            rate=limits.OPERATOR_RATE,
+            burst=limits.OPERATOR_BURST,
+        ),
+    ),
+}

@@ -1,0 +1,77 @@
+"""`POST /device/reports`: store a device's state, and halt a roll-out whose version fails on too many devices."""
+
+from collections.abc import Callable
+from datetime import datetime
+
+from edgetrain import limits
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
+from edgetrain.contracts.drift import ReceivedCounts
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.fleet.rollouts import find_lack, stands_still, upgrade_advice, version_for
+from edgetrain.server.api.callers import changing
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
+from edgetrain.server.state.fleet.devices import DeviceStore
+
+
+def add_device_report(
+    devices: DeviceStore, measures: Measures, now: Callable[[], datetime], request: Request
+) -> Response:
+    """Store the report, and its counts apart. A failure of the version that is being rolled out counts once for each device.
+
+    Raises:
+        RequestRefused: the body is not a report, its token was used before, or the device has to be upgraded (the report is stored).
+    """
+    parameters(request)
+    report = read_body(request, DeviceReport, limits.MESSAGE_BYTES + limits.MAX_COUNTS_BYTES)
+    part, report = report.counts, report.model_copy(update={"counts": None})
+    if part and part.counts and (size := len(part.counts.model_dump_json().encode())) > limits.MAX_COUNTS_BYTES:
+        raise RequestRefused(
+            f"the counts have {size} bytes: expected at most {limits.MAX_COUNTS_BYTES}", code="body_invalid"
+        )
+    device = changing(devices, request)
+    at = now()
+    reported_at = at.isoformat(timespec="seconds")
+    rollout = devices.rollout(report.task)
+    # Counts of other versions come from a device that was away, and concern nothing that should still run.
+    if part and rollout and part.version in (rollout.ordered.version, rollout.ordered.previous):
+        devices.monitoring.receive(ReceivedCounts(task=report.task, source=device, received_at=reported_at, part=part))
+    lack = None if rollout is None else find_lack(rollout, device, request.headers)
+    upgrade_for = version_for(rollout, device) if rollout and lack else None
+    devices.put_report(
+        ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
+    )
+    if upgrade_for is not None:
+        raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
+    if rollout is not None:
+        measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, at))
+        if report.failure is not None and _is_of(rollout, report.failure):
+            _count(devices, measures, rollout, device, report.failure, reported_at)
+    return Response(204, None, {"Cache-Control": NO_STORE})
+
+
+def _count(
+    devices: DeviceStore, measures: Measures, current: Rollout, device: str, failure: VersionFailure, at: str
+) -> None:
+    """Count a failure of the version in the current roll-out, and halt the roll-out if there are enough."""
+    task, first = current.ordered.task, current.first_order.sequence
+    is_news, failed = devices.fail(task, device, failure.model_copy(update={"sequence": first}))
+    if is_news:
+        measures.add("AddDeviceReportFailed")
+    if current.state == "HALTED" or failed < current.halts_at:
+        return
+
+    def halted(rollout: Rollout | None) -> Rollout:
+        latest = rollout or current
+        enough = _is_of(latest, failure) and failed >= latest.halts_at
+        if not enough or latest.state == "HALTED":
+            return latest
+        reason = f"version {failure.version} failed on {failed:,} of the selected devices: {failure.reason}"
+        return latest.model_copy(update={"state": "HALTED", "changed_at": at, "halt_reason": reason})
+
+    if devices.change_rollout(task, halted).state == "HALTED":
+        measures.add("AddDeviceReportHalted")
+
+
+def _is_of(rollout: Rollout, failure: VersionFailure) -> bool:
+    return rollout.has_order(failure.sequence) and rollout.ordered.version == failure.version

@@ -1,0 +1,106 @@
+"""`POST /device/site/answers`: count a site's update, record the result of its work, and end the wait when it is the last."""
+
+import base64
+import binascii
+import hashlib
+import hmac
+from functools import partial
+
+from edgetrain import keys, limits
+from edgetrain.contracts import OpenRound, Refusal, SiteAnswer, SiteJob, TicketRow, UpdateOffer, UpdateReply, Upload
+from edgetrain.errors import RequestRefused
+from edgetrain.server.api.callers import changing, check_not_suspended, site_of
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.offered_updates import judge_update, refused, stored_update
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.site_work import changed, end_wait_if_done
+from edgetrain.server.state.fleet.sites import SiteStore
+
+
+def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, request: Request) -> Response:
+    """Store the first answer for a ticket, unless its update has yet to be uploaded. A repeated answer changes nothing.
+
+    Raises:
+        RequestRefused: the caller is not a site, or the ticket is not that of its latest work in the run. Or its update is late; or it is
+            refused as a device's would be, and then the answer is stored, so that the round does not wait for it.
+    """
+    parameters(request)
+    check_not_suspended(request)
+    site, answer = site_of(request), read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
+    body = _inline(answer)
+    changing(devices, request)
+    job, reply = _own(answer, sites.job(site, answer.run_id)), UpdateReply(counted=False)
+    if answer.offer is not None:
+        opened = _round_of(job, rounds.now())
+        try:
+            reply = _count(rounds, opened, site, answer.offer, request, body)
+        except RequestRefused:
+            _end(rounds, sites, job, answer)
+            raise
+    if reply.upload is None:
+        _end(rounds, sites, job, answer)
+    return Response(200, reply, {"Cache-Control": NO_STORE})
+
+
+def _inline(answer: SiteAnswer) -> bytes | None:
+    """Return the update within an answer, if it has one."""
+    if answer.update is None:
+        return None
+    try:
+        body = base64.b64decode(answer.update, validate=True)
+    except (binascii.Error, ValueError) as error:
+        raise RequestRefused("update is not base64", code="body_invalid") from error
+    if answer.offer is None or (len(body), hashlib.sha256(body).hexdigest()) != (
+        answer.offer.size,
+        answer.offer.sha256,
+    ):
+        raise RequestRefused("update does not have the size and the SHA-256 in offer", code="body_invalid")
+    return body
+
+
+def _round_of(job: SiteJob, now: float) -> OpenRound:
+    """Return the round that waits for the job's update. A late site stays without an answer, so that a resumed run wakes it."""
+    if job.terms.work != "train" or job.training is None:
+        raise RequestRefused(f"the work {job.terms.work} has no update: expected no offer", code="body_invalid")
+    if now >= job.deadline and job.outcome.result is None:
+        raise RequestRefused(f"round {job.terms.round} of {job.terms.run_id} is past its deadline", code="update_late")
+    return job.training
+
+
+def _count(
+    rounds: Rounds, opened: OpenRound, site: str, offer: UpdateOffer, request: Request, body: bytes | None
+) -> UpdateReply:
+    """Store the receipt of an update. Each site has its own place in a round, so no counter is needed."""
+    stored = stored_update(rounds, opened, site, offer, request, body)
+    if isinstance(stored, Upload):
+        return UpdateReply(counted=False, upload=stored)
+    row = TicketRow(client=site, kind="site", given_at=opened.opened_at)
+    verdict = judge_update(rounds, opened, row, offer, stored, body)
+    fields = (
+        {"state": "REFUSED", "refusal": verdict}
+        if isinstance(verdict, Refusal)
+        else {"state": "COUNTED", "receipt": verdict}
+    )
+    row = rounds.tickets.add_ticket(opened.run_id, opened.round, keys.site_ticket(site), row.model_copy(update=fields))
+    if row.refusal is not None:
+        raise refused(row.refusal)
+    return UpdateReply(counted=True)
+
+
+def _end(rounds: Rounds, sites: SiteStore, known: SiteJob, answer: SiteAnswer) -> None:
+    job = sites.change_job(known.outcome.site, answer.run_id, partial(_answered, answer), known)
+    end_wait_if_done(sites, rounds.waiting, job)
+
+
+def _answered(answer: SiteAnswer, stored: SiteJob | None) -> SiteJob:
+    job = _own(answer, stored)
+    return job if job.outcome.result is not None else changed(job, result=answer.result)
+
+
+def _own(answer: SiteAnswer, job: SiteJob | None) -> SiteJob:
+    if job is None or not hmac.compare_digest(job.ticket, answer.ticket):
+        raise RequestRefused(
+            f"the ticket is not that of the site's latest work in {answer.run_id}", code="ticket_unknown"
+        )
+    return job

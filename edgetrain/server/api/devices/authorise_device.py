@@ -1,0 +1,42 @@
+"""Authorise calls to `/device/...` by a token that the device signed with its key; the state table has the public key.
+
+API Gateway caches the answer for `limits.DEVICE_AUTHORISED_SECONDS`, so a revoked device may continue for that long. The cache does not
+affect changes: each of them needs an unused token (`edgetrain.server.api.callers`).
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.p256 import read_public
+from edgetrain.errors import TokenRefused
+from edgetrain.federated.fleet.tokens import check_token, read_token
+from edgetrain.server.state.fleet.devices import DeviceStore
+
+SCHEME: Final = "bearer "
+#: A token may still be accepted for this long after it expires, because of clock differences and cached answers.
+AFTER_ITS_END: Final = limits.DEVICE_CLOCK_SECONDS + limits.DEVICE_AUTHORISED_SECONDS
+
+
+def authorise_device(devices: DeviceStore, audience: str, now: Callable[[], float], header: str) -> Mapping[str, str]:
+    """Return the caller of a request by its `Authorization` header.
+
+    The result has `device`, `token` and `until`, the time (in seconds since 1970) until which a used token must be remembered.
+    For a site it has its name as `site`, and for a suspended caller `suspended_at`.
+
+    Raises:
+        TokenRefused: the device is unknown or revoked, or the token is invalid.
+    """
+    if header[: len(SCHEME)].lower() != SCHEME:
+        raise TokenRefused("the Authorization header is malformed: expected Bearer and a token")
+    token = read_token(header[len(SCHEME) :].strip())
+    claims = token.claims
+    row = devices.device(claims.iss)
+    if row is None:
+        raise TokenRefused(f"device {claims.iss} is unknown")
+    check_token(token, read_public(row.public_key), audience, now())
+    if row.revoked_at is not None:
+        raise TokenRefused(f"device {claims.iss} was revoked on {row.revoked_at}")
+    site = {"site": row.name} if row.is_site else {}
+    suspended = {} if row.suspended_at is None else {"suspended_at": row.suspended_at}
+    return {"device": claims.iss, "token": claims.jti, "until": str(claims.exp + AFTER_ITS_END), **site, **suspended}

@@ -1,0 +1,26 @@
+"""`POST /device/site/declaration`: store what a run must bring to a site."""
+
+from edgetrain import limits
+from edgetrain.contracts import SiteDeclaration, SiteRow
+from edgetrain.server.api.callers import changing, site_of
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.sites import SiteStore
+
+
+def declare_site(sites: SiteStore, devices: DeviceStore, request: Request) -> Response:
+    """Replace the site's declaration. That of a later site with the same name stays.
+
+    Raises:
+        RequestRefused: the caller is not a site, or the body is not a declaration.
+    """
+    parameters(request)
+    site, declared = site_of(request), read_body(request, SiteDeclaration, limits.SITE_DECLARATION_BYTES)
+    device = changing(devices, request)
+
+    def with_it(row: SiteRow | None) -> SiteRow:
+        assert row is not None, "rows of sites are never deleted"  # noqa: S101
+        return row.model_copy(update={"declared": declared}) if row.device == device else row
+
+    sites.change_site(site, with_it)
+    return Response(204, None, {"Cache-Control": NO_STORE})

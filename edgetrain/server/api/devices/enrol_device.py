@@ -1,0 +1,95 @@
+"""`POST /device/enrolment`: enrol a device with a code that an operator of the account created."""
+
+import hashlib
+from collections.abc import Callable
+from datetime import datetime
+from functools import partial
+from typing import Final
+
+from edgetrain.common.p256 import fingerprint, public_pem, read_public
+from edgetrain.contracts import DeviceRow, Enrolment, EnrolmentRequest, EnrolmentRow, SiteRow
+from edgetrain.contracts.sites.answers import OBSTACLES
+from edgetrain.errors import CodeRefused, KeyInvalid, RequestRefused
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_body
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
+
+#: Hexadecimal digits of a device's id.
+ID_DIGITS: Final = 32
+NOT_ADMITTED: Final = (
+    "the operator's account is denied lambda:InvokeFunction on its function SiteWake; check that function's policy, and the service "
+    "control policies of the operator's organisation"
+)
+
+
+def enrol_device(
+    devices: DeviceStore, sites: SiteStore, wake: Wake, now: Callable[[], datetime], request: Request
+) -> Response:
+    """Store the device's public key; the device's id is the beginning of the key's SHA-256.
+
+    A device that missed the answer repeats the request with the same code and key, and gets the same answer.
+
+    Raises:
+        RequestRefused: the code is invalid, expired or cancelled, the key is invalid, or a site cannot be woken.
+    """
+    parameters(request)
+    enrolment = read_body(request, EnrolmentRequest)
+    try:
+        key = read_public(enrolment.public_key)
+    except KeyInvalid as error:
+        raise RequestRefused(str(error), code="body_invalid") from error
+    device = fingerprint(key).hex()[:ID_DIGITS]
+    digest = hashlib.sha256(enrolment.code.encode()).hexdigest()
+    try:
+        code = devices.codes.use(digest, device, now().timestamp(), partial(_check_wake, wake, enrolment.wake))
+    except CodeRefused as error:
+        raise _refused(str(error)) from error
+    row = DeviceRow(
+        device=device,
+        name=code.name,
+        public_key=public_pem(key),
+        enrolled_at=now().isoformat(timespec="seconds"),
+        is_site=code.site is not None,
+    )
+    if code.site is not None:
+        joined = SiteRow(
+            name=code.name, device=device, **code.site.model_dump(), wake=enrolment.wake, joined_at=row.enrolled_at
+        )
+        sites.change_site(code.name, partial(_joined, joined))
+    if not devices.add_device(row):
+        row = devices.device(device) or row
+    if row.revoked_at is not None:
+        raise _refused("the device's key was revoked: expected a new key")
+    reply = Enrolment(device=device, name=row.name, audience=code.audience, publisher_key=code.publisher_key)
+    return Response(200, reply, {"Cache-Control": NO_STORE})
+
+
+def _check_wake(wake: Wake, function: str | None, code: EnrolmentRow) -> None:
+    """Refuse a site whose function is not in the account that was invited, or cannot be invoked from this one."""
+    invited = None if code.site is None else code.site.account
+    given = None if function is None else function.split(":")[4]
+    if invited != given:
+        meant = "a device" if code.site is None else f"a site in account {invited}" if invited else "a site on a server"
+        raise RequestRefused(
+            f"the code is for {meant}: use it there, or ask for another invitation", code="enrolment_refused"
+        )
+    if function is not None and (obstacle := wake(function, None)) is not None:
+        cause = NOT_ADMITTED if obstacle == "gone" else OBSTACLES[obstacle].format(region=region_of(function))
+        raise RequestRefused(
+            f"the site cannot be woken: {cause}. The invitation stays valid: join again afterwards",
+            code="enrolment_refused",
+        )
+
+
+def _joined(fresh: SiteRow, stored: SiteRow | None) -> SiteRow:
+    if stored is not None and stored.device == fresh.device:
+        return stored
+    if stored is not None and stored.left_at is None:
+        raise RequestRefused(
+            f"another site {fresh.name} has joined: ask for an invitation with another name", code="enrolment_refused"
+        )
+    return fresh
+
+
+def _refused(why: str) -> RequestRefused:
+    return RequestRefused(f"{why} (create a new code with `edgetrain devices enrol NAME`)", code="enrolment_refused")

@@ -1,0 +1,113 @@
+"""`GET /device/models/{task}`: return the version that the task's roll-out assigns to this device."""
+
+import base64
+import hashlib
+import math
+from collections.abc import Callable
+from datetime import datetime, timedelta
+from functools import partial
+
+from edgetrain import keys, limits
+from edgetrain.contracts import DeviceModel, Rollout, Signed
+from edgetrain.errors import ObjectNotFound, RequestRefused
+from edgetrain.federated.fleet.pace import MODELS
+from edgetrain.federated.fleet.rollouts import find_lack, upgrade_advice, version_for
+from edgetrain.federated.fleet.sleep import compute_stage_report_seconds, is_rollout_recent
+from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
+from edgetrain.models.inference.versions import add_attached_files
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters
+from edgetrain.server.api.models.catalogue import Catalogue, checked_task
+from edgetrain.server.api.models.get_latest_model import names
+from edgetrain.server.api.ports import VersionStore
+from edgetrain.server.api.rounds.pacing import Pace, read_poll_seconds
+from edgetrain.server.state.fleet.devices import DeviceStore
+
+
+def get_device_model(
+    devices: DeviceStore,
+    pace: Pace,
+    store: VersionStore,
+    now: Callable[[], datetime],
+    request: Request,
+) -> Response:
+    """Return the version with its signed manifest and the URLs of its files; 304 if the caller has this answer already.
+
+    The ETag depends on the roll-out's order and the version, so it changes only if something changes for this device. A caller that
+    names its interval in `X-Poll-Seconds` gets `Retry-After` if the fleet is too large for that interval, or if it may sleep.
+
+    Raises:
+        RequestRefused: no version of the task that it can run was rolled out to this device, or the interval is invalid.
+    """
+    parameters(request)
+    task = checked_task(request.path["task"])
+    rollout = devices.rollout(task)
+    version = None if rollout is None else version_for(rollout, request.caller["device"])
+    pause, reporting = _choose_pace(pace, request, rollout, now().timestamp())
+    refusal = partial(RequestRefused, code="not_rolled_out", retry_after=pause, headers=reporting)
+    if rollout is None or version is None:
+        raise refusal(f"no version of task {task} has been rolled out to this device yet")
+    if (lack := find_lack(rollout, request.caller["device"], request.headers)) is not None:
+        # After this status it sends its report, which is recorded, and whose answer it prints.
+        raise refusal(upgrade_advice(task, version, lack))
+    digest = hashlib.sha256(f"{version} {rollout.order.model_dump_json()}".encode()).hexdigest()
+    headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE, **reporting}
+    if pause is not None:
+        headers["Retry-After"] = str(pause)
+    if names(request.headers.get("if-none-match", ""), headers["ETag"]):
+        return Response(304, None, headers)
+    catalogue = Catalogue(store)  # not cached, because a version's number may be used again after a restore
+    expires_at = now() + timedelta(seconds=limits.DOWNLOAD_SECONDS)
+    reply = DeviceModel(
+        version=version,
+        order=rollout.order,
+        manifest=_signed_manifest(catalogue, store, task, version),
+        files={
+            entry.name: store.presigned(entry.key, seconds=limits.DOWNLOAD_SECONDS)
+            for entry in catalogue.with_attached(task, version).files
+        },
+        expires_at=expires_at.isoformat(timespec="seconds"),
+    )
+    return Response(200, reply, headers)
+
+
+def _choose_pace(
+    pace: Pace, request: Request, rollout: Rollout | None, now: float
+) -> tuple[int | None, dict[str, str]]:
+    """Count the poll. Return the device's pause in seconds, or None if its own is long enough, and the headers about its reports."""
+    task, every, reporting = request.path["task"], read_poll_seconds(request), {}
+    if rollout is not None and rollout.stages is not None and rollout.is_staged:
+        seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
+        reporting = {"X-Staged": "yes", "X-Report-Seconds": str(seconds)}
+    # Without a roll-out the task is left out, so that a device cannot count more than once by inventing names.
+    client = f"{request.caller['device']}/{'' if rollout is None else task}"
+    if every is None:
+        pace.count_unpaced(client, now)
+        return None, reporting
+    least = every
+    if request.headers.get("x-may-sleep") == "yes" and (rollout is None or not is_rollout_recent(rollout, now)):
+        least = pace.choose_idle_pause(task, every, now)
+    if least > every:
+        reporting = {"X-Report-Seconds": str(limits.IDLE_REPORT_SECONDS)}
+    pause = max(least, pace.pause(MODELS, now))
+    pace.count(MODELS, client, now, pause=pause, every=every)
+    return (math.ceil(pause) if pause > every else None), reporting
+
+
+def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, version: int) -> Signed:
+    """Return the manifest without the names of sites and with its attached files, and the signature that the roll-out stored next to it.
+
+    Raises:
+        RequestRefused: an earlier version has rolled it out, and has signed it only with the names.
+    """
+    stored = catalogue.manifest_bytes(task, version, cached=False)  # as new as its signature
+    public = add_attached_files(anonymize_manifest(stored), store.get)
+    try:
+        signature = store.get(keys.model_file(task, version, choose_signature_file(stored, public)))
+    except ObjectNotFound as error:
+        if public == stored:
+            raise
+        raise RequestRefused(
+            f"version {version} of task {task} has to be signed again after an upgrade: its operator does that with `edgetrain setup`",
+            code="not_rolled_out",
+        ) from error
+    return Signed(body=public.decode(), signature=base64.b64encode(signature).decode())

@@ -1,0 +1,65 @@
+"""`GET /device/site/work`: return a site's work."""
+
+from functools import partial
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import SiteJob, SiteTicket
+from edgetrain.contracts.sites.at_operator import SiteVisit
+from edgetrain.federated.fleet.software import software_of
+from edgetrain.federated.protocol.features import FEATURES
+from edgetrain.server.api.callers import site_of
+from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
+from edgetrain.server.api.queries import SiteWorkQuery
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.api.rounds.get_next_task import file_of, ticket_of
+from edgetrain.server.state.fleet.site_work import changed
+from edgetrain.server.state.fleet.sites import SiteStore
+
+#: Until then it is not worth a request to learn whether the run was stopped.
+FRESH_SECONDS: Final = 2
+
+
+def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Response:
+    """Return the site's work in the run `run`, or else its oldest. Work that it has answered, or that nobody waits for, is over.
+
+    A suspended site gets none.
+
+    Raises:
+        RequestRefused: the caller is not a site, or a parameter is wrong.
+    """
+    site, run_id, now = site_of(request), read_query(request, SiteWorkQuery).run, rounds.now()
+    jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
+    for job in () if "suspended_at" in request.caller else sorted(jobs, key=lambda job: job.opened_at):
+        if job.outcome.result is None and _is_awaited(rounds, job, now):
+            visit = SiteVisit(at=now, software=software_of(request.headers))
+            sites.change_job(site, job.terms.run_id, partial(_asked, job, visit), job)
+            training = (
+                None
+                if job.training is None
+                else ticket_of(rounds, job.training, site, now, FEATURES, job.last_update, names_features=True)
+            )
+            ticket = SiteTicket(
+                terms=job.terms,
+                ticket=job.ticket,
+                seconds=job.deadline - now,
+                training=None if training is None else training.model_copy(update={"ticket": job.ticket}),
+                first=None if job.first is None else file_of(rounds.runs, job.first),
+            )
+            return Response(200, ticket, {"Cache-Control": NO_STORE})
+    return Response(204, None, {"Cache-Control": NO_STORE, "Retry-After": str(limits.LIVE_PAUSE_SECONDS)})
+
+
+def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:
+    """Return whether the job's time is not over, and its run was not stopped."""
+    return now < job.deadline and (
+        job.task_token is None or now < job.opened_at + FRESH_SECONDS or rounds.waiting.beat(job.task_token)
+    )
+
+
+def _asked(job: SiteJob, visit: SiteVisit, stored: SiteJob | None) -> SiteJob:
+    """Record the first request for this work. Further ones need no write."""
+    row = stored or job
+    if row.ticket != job.ticket or row.outcome.has_asked:
+        return row
+    return changed(row.model_copy(update={"visit": visit}), has_asked=True)

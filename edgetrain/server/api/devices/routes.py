@@ -1,0 +1,292 @@
+"""Routes that devices and sites call with their own keys."""
+
+from dataclasses import replace
+from typing import Any, Final
+
+from edgetrain import contracts, keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.server.api import messages, queries
+from edgetrain.server.api.http import OF_SITES
+from edgetrain.server.api.rounds import routes as rounds
+from edgetrain.server.api.routes.base import (
+    CHANGING,
+    CHOOSES_CODES,
+    CLIENTS_WORK,
+    DATA,
+    DETECT_MB,
+    FEEDBACK,
+    MODELS,
+    OF_TASK,
+    PACES,
+    PART_BYTES,
+    RUNS,
+    SPENDS,
+    STATE_TABLE,
+    STORED,
+    UPDATE,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+    receives_updates,
+    with_etag,
+)
+
+
+def _of_devices(route: ApiRoute, **changes: Any) -> ApiRoute:
+    return replace(
+        route, key=route.key.replace(" /", " /device/"), tag="devices", scopes=(), for_devices=True, **changes
+    )
+
+
+ANY_MODEL: Final = {
+    "X-Models": "`any` if the device runs every kind of model; without it, it gets only detectors",
+    "X-Learners": "`any` if the device accepts `learner` in a task.json; without it, it gets no learner's model, such as trees",
+    "X-Boxes": "`averaged` if the device applies `average_iou` in a detector.json; without it, it gets no detector that has one",
+    "X-Columns": "`text` if the device hashes columns of free text; without it, it gets no model that has one",
+    "X-Inputs": "the kinds of input that the device reads, such as `logs,audio`; without it, only tables, arrays and images",
+    "X-Runtimes": "`onnx` if the device has ONNX Runtime; without it, it gets no trainer's model",
+}
+LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
+
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "EnrolDevice": ApiRoute(
+        "POST /device/enrolment",
+        "devices",
+        "Enrol a device with a code and a public key",
+        {200: Reply("The device's identity, and the publisher's public key", contracts.Enrolment)},
+        ("enrolment_refused", *STORED),
+        "Repeating the request with the same code and key returns the same response.",
+        scopes=(),
+        body=contracts.EnrolmentRequest,
+        records=Records(body=("wake",), reply=("name", "device")),
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(
+                state_table=(
+                    Rows(
+                        actions=("GetItem", "PutItem"),
+                        partitions=(keys.DYNAMO_ENROLMENTS, keys.DYNAMO_DEVICES, keys.DYNAMO_SITES),
+                    ),
+                    Rows(actions=("PutItem",), partitions=(keys.DYNAMO_DEVICE_NAMES,)),
+                    CHOOSES_CODES,
+                )
+            ),
+            rate=limits.ENROLMENT_RATE,
+            burst=limits.ENROLMENT_BURST,
+            extras=("signatures",),
+            wakes_sites=True,
+        ),
+    ),
+    "GetDeviceModel": ApiRoute(
+        "GET /device/models/{task}",
+        "devices",
+        "The version that this device has to run",
+        with_etag(
+            "The version with its signatures",
+            contracts.DeviceModel,
+            "Identifies the order and this device's version, not the URLs",
+            "Nothing has changed for this device",
+            {
+                "Retry-After": "Seconds until the next poll, if that is more than `X-Poll-Seconds`",
+                "X-Report-Seconds": "Seconds between two reports without news, if not the usual 600",
+                "X-Staged": "`yes` while a roll-out in stages is running",
+            },
+        ),
+        ("not_rolled_out", *OF_TASK),
+        "Devices must first check the signatures, and that the order's `sequence` never decreases.",
+        scopes=(),
+        for_devices=True,
+        headers={
+            "X-Poll-Seconds": "The polling interval, from 1 to 86400, of a device that follows `Retry-After`",
+            "X-May-Sleep": "`yes` if the API may extend that interval while nothing is happening",
+            **ANY_MODEL,
+        },
+        function=Function(
+            variables=(MODELS, DATA, STATE_TABLE, "IDLE_POLL_SECONDS"),
+            is_traced=False,
+            access=Access(
+                models=Objects(reads=(patterns.MODELS,)),
+                state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)), *PACES),
+            ),
+            rate=limits.DEVICE_RATE,
+            burst=limits.DEVICE_BURST,
+        ),
+    ),
+    "AddDeviceReport": ApiRoute(
+        "POST /device/reports",
+        "devices",
+        "Report the device's status",
+        {204: Reply("The report is stored")},
+        ("upgrade_needed", *CHANGING, *STORED),
+        scopes=(),
+        for_devices=True,
+        headers=ANY_MODEL,
+        body=contracts.DeviceReport,
+        records=CLIENTS_WORK,
+        function=Function(
+            is_traced=False,
+            variables=(DATA, STATE_TABLE),
+            access=Access(
+                state_table=(
+                    Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_ROLLOUTS,)),
+                    Rows(actions=("PutItem",), partitions=(keys.DYNAMO_REPORTS, keys.DYNAMO_COUNTS)),
+                    SPENDS,
+                    Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_failures("*", "*"),)),
+                )
+            ),
+            rate=limits.DEVICE_RATE,
+            burst=limits.DEVICE_BURST,
+        ),
+    ),
+    "AddDeviceFeedback": ApiRoute(
+        "POST /device/feedback",
+        "devices",
+        "Send an image of the device with its detections",
+        {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
+        ("client_set_aside", *CHANGING, *FEEDBACK),
+        "Like `POST /feedback`, but with the image itself and the device as its source.",
+        scopes=(),
+        for_devices=True,
+        body=messages.DeviceFeedbackRequest,
+        records=CLIENTS_WORK,
+        function=Function(
+            variables=(MODELS, DATA, STATE_TABLE),
+            access=Access(
+                data=Objects(reads=(patterns.FEEDBACK,), writes=(patterns.FEEDBACK,)),
+                models=Objects(reads=LABELS),
+                state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.dynamo_feedback("*"),)), SPENDS),
+            ),
+            rate=limits.DEVICE_RATE,
+            burst=limits.DEVICE_BURST,
+            memory_mb=DETECT_MB,
+            extras=("pictures",),
+        ),
+    ),
+    "GetSiteWork": ApiRoute(
+        "GET /device/site/work",
+        "devices",
+        "Work for this site",
+        {
+            200: Reply("The work", contracts.SiteTicket),
+            204: Reply("The site has no work", headers={"Retry-After": "Seconds to wait"}),
+        },
+        ("not_a_site", *STORED),
+        scopes=(),
+        for_devices=True,
+        query=queries.SiteWorkQuery,
+        function=Function(
+            variables=(MODELS, RUNS, STATE_TABLE),
+            access=Access(
+                models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES), tells_missing=False),
+                runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
+                state_table=(Rows(actions=("GetItem", "PutItem", "Query"), partitions=(patterns.SITE_WORK,)),),
+            ),
+            rate=limits.CONTRIBUTION_RATE,
+            burst=limits.CONTRIBUTION_BURST,
+            answers_rounds=True,
+        ),
+    ),
+    "AddSiteAnswer": ApiRoute(
+        "POST /device/site/answers",
+        "devices",
+        "End a site's work with its result or a refusal",
+        {200: Reply("The answer is stored, or its update has to be uploaded", contracts.UpdateReply)},
+        ("not_a_site", "client_set_aside", "ticket_unknown", "update_late", *UPDATE, *CHANGING, *STORED),
+        "If the response has a URL, upload the update with `PUT`, and send the answer again.",
+        scopes=(),
+        for_devices=True,
+        body=contracts.SiteAnswer,
+        headers=PART_BYTES,
+        records=CLIENTS_WORK,
+        function=Function(
+            seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+            variables=(MODELS, RUNS, STATE_TABLE),
+            access=Access(
+                models=Objects(reads=(patterns.PROGRAMS,)),
+                runs=receives_updates(),
+                state_table=(
+                    Rows(actions=("GetItem", "PutItem"), partitions=(patterns.TICKETS,)),
+                    Rows(actions=("GetItem", "BatchGetItem", "PutItem"), partitions=(patterns.SITE_WORK,)),
+                    SPENDS,
+                ),
+            ),
+            rate=limits.CONTRIBUTION_RATE,
+            burst=limits.CONTRIBUTION_BURST,
+            answers_rounds=True,
+        ),
+    ),
+    "DeclareSite": ApiRoute(
+        "POST /device/site/declaration",
+        "devices",
+        "Declare what a run must bring to this site",
+        {204: Reply("The declaration is stored")},
+        ("not_a_site", *CHANGING, *STORED),
+        "It replaces the site's last one.",
+        scopes=(),
+        for_devices=True,
+        body=contracts.SiteDeclaration,
+        records=CLIENTS_WORK,
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_SITES,)), SPENDS)),
+        ),
+    ),
+    "RemoveSite": ApiRoute(
+        "POST /device/site/leave",
+        "devices",
+        "Leave the federation",
+        {204: Reply("The site has left, and its key is revoked")},
+        ("not_a_site", *CHANGING, *STORED),
+        scopes=(),
+        for_devices=True,
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(
+                state_table=(
+                    Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_SITES, keys.DYNAMO_DEVICES)),
+                    Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(patterns.SITE_WORK,)),
+                    SPENDS,
+                )
+            ),
+            answers_rounds=True,
+        ),
+    ),
+}
+ROUTES.update(
+    GetNextTaskByDevice=_of_devices(
+        rounds.ROUTES["GetNextTask"],
+        query=queries.WorkQuery,
+        errors=("client_set_aside", *OF_TASK),
+        headers={
+            "X-Poll-Seconds": "The interval between runs, from 1 to 86400, if the owner has chosen one",
+            "X-Data-Changed": "When the device's examples last changed, in seconds since 1970",
+        },
+    ),
+    AddHeartbeatByDevice=_of_devices(rounds.ROUTES["AddHeartbeat"], errors=("client_set_aside", *rounds.TICKET)),
+    AddUpdateByDevice=_of_devices(
+        rounds.ROUTES["AddUpdate"], errors=("client_set_aside", *rounds.ROUTES["AddUpdate"].errors, *CHANGING)
+    ),
+    AddEvaluation=ApiRoute(
+        "POST /device/rounds/{id}/evaluation",
+        "devices",
+        "Send the tally of a run's last model",
+        {204: Reply("The answer is stored")},
+        ("client_set_aside", *rounds.TICKET, *CHANGING),
+        "For a ticket whose `measuring.work` is `evaluate`. It is safe to repeat a request after a lost response.",
+        scopes=(),
+        for_devices=True,
+        body=contracts.EvaluationAnswer,
+        records=CLIENTS_WORK,
+        function=rounds.ROUTES["AddUpdate"].function,
+    ),
+)
+ROUTES.update(
+    {
+        name: replace(route, errors=(*route.errors, "not_a_device"))
+        for name, route in ROUTES.items()
+        if route.for_devices and OF_SITES not in route.key
+    }
+)

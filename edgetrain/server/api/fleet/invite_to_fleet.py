@@ -1,0 +1,52 @@
+"""`POST /devices` and `POST /sites`: create the code with which a device enrols, or the invitation with which a site joins."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+
+from edgetrain.errors import NameTaken, RequestRefused, TaskChanged, UsageError
+from edgetrain.server.api.callers import check_operator
+from edgetrain.server.api.fleet.messages import NewDevice, NewSite
+from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body
+from edgetrain.server.state.fleet.enrolling import Invitations, check_invitation, enrol, task_for_sites
+from edgetrain.storage.base import ObjectStore
+
+
+def invite_device(invitations: Invitations, now: Callable[[], datetime], request: Request) -> Response:
+    """Return a code, as `edgetrain devices enrol` does.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or the name is invalid or taken.
+    """
+    check_operator(request, "fleet")
+    parameters(request)
+    name = read_body(request, NewDevice).name
+    with _refused():
+        return fresh(enrol(invitations.devices, invitations.publisher, name, invitations.api, now()))
+
+
+def invite_site(
+    invitations: Invitations, data: ObjectStore, models: ObjectStore, now: Callable[[], datetime], request: Request
+) -> Response:
+    """Return an invitation, as `edgetrain sites invite` does. It names the tasks' current programs, and builds none.
+
+    Raises:
+        RequestRefused: the caller is not an operator, a field is invalid, or the name is taken.
+    """
+    check_operator(request, "fleet")
+    parameters(request)
+    site = read_body(request, NewSite)
+    with _refused():
+        account = check_invitation(invitations.sites, site.name, site.account, len(site.tasks))
+        tasks = {task: task_for_sites(data, models, task) for task in site.tasks}
+    return fresh(invitations.invite(site.name, account, tasks, now(), site.epsilon))
+
+
+@contextmanager
+def _refused() -> Iterator[None]:
+    try:
+        yield
+    except (UsageError, TaskChanged) as error:
+        raise RequestRefused(
+            str(error), code="name_taken" if isinstance(error, NameTaken) else "body_invalid"
+        ) from error

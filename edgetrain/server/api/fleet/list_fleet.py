@@ -1,0 +1,50 @@
+"""`GET /devices` and `GET /sites`: list them in pages, by name. A request reads a bounded number of rows."""
+
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.errors import RequestRefused
+from edgetrain.server.api.callers import check_operator
+from edgetrain.server.api.fleet.members import Fleet
+from edgetrain.server.api.fleet.messages import DeviceList, SiteList
+from edgetrain.server.api.http import Request, Response, fresh, read_query, shown
+from edgetrain.server.api.queries import DevicesQuery, FleetQuery
+
+#: What separates name and id in a sort key, and in `next`, where it needs no escape.
+IN_KEY, IN_URL = keys.dynamo_device_name("", ""), "~"
+
+
+def list_devices(fleet: Fleet, request: Request) -> Response:
+    """Return one page.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or a parameter is wrong.
+    """
+    check_operator(request, "fleet")
+    query = read_query(request, DevicesQuery)
+    if query.health is not None:
+        rows, last = fleet.find_unhealthy(query.limit, query.next)
+        rows = [row for row in rows if row.name.startswith(query.prefix or "")]
+        return fresh(DeviceList(devices=fleet.device_entries(rows), next=last, is_complete=True))
+    wanted = _page(query)
+    is_complete = fleet.devices.names.catch_up()
+    rows, last = fleet.devices.names.page(**wanted)
+    following = last and last.replace(IN_KEY, IN_URL)
+    return fresh(DeviceList(devices=fleet.device_entries(rows), next=following, is_complete=is_complete))
+
+
+def list_sites(fleet: Fleet, request: Request) -> Response:
+    """Return one page. Raises as `list_devices` does."""
+    check_operator(request, "fleet")
+    rows, last = fleet.sites.page(**_page(read_query(request, FleetQuery)))
+    return fresh(SiteList(sites=fleet.site_entries(rows), next=last))
+
+
+def _page(query: FleetQuery) -> dict[str, Any]:
+    prefix = query.prefix or ""
+    if query.next is not None and not query.next.startswith(prefix):
+        raise RequestRefused(
+            f"next is {shown(query.next)}: expected the value of next from a previous page with the same prefix",
+            code="parameter_invalid",
+        )
+    return {"limit": query.limit, "prefix": prefix, "after": query.next and query.next.replace(IN_URL, IN_KEY)}

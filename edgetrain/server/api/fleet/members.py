@@ -1,0 +1,180 @@
+"""Devices and sites as operators see them."""
+
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
+from itertools import chain, groupby, islice
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, Rollout, SiteJob, SiteRow
+from edgetrain.contracts.drift import SourceRow
+from edgetrain.contracts.sites.at_operator import SiteVisit
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.fleet.health import assess_health
+from edgetrain.federated.fleet.rollouts import renumber_failure
+from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
+from edgetrain.server.api.fleet.messages import (
+    DeviceEntry,
+    DeviceModelEntry,
+    DeviceTraining,
+    SiteBudget,
+    SiteEntry,
+    SiteRefusal,
+)
+from edgetrain.server.api.http import shown, utc
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.sites import SiteStore, region_of
+from edgetrain.server.state.trained_tasks import Programs, trained_tasks
+
+#: Devices or sites whose rows are read concurrently.
+AT_ONCE: Final = 8
+SITE_REFUSALS: Final = 5
+
+
+@dataclass(frozen=True)
+class Fleet:
+    """The devices and sites of one deployment. `now` is in seconds since 1970."""
+
+    devices: DeviceStore
+    sites: SiteStore
+    models: Programs
+    now: Callable[[], float]
+
+    def device(self, device: str) -> DeviceRow:
+        """Return a device by its id.
+
+        Raises:
+            RequestRefused: no device has this id.
+        """
+        row = self.devices.device(device) if keys.is_id(device) else None
+        if row is None or row.is_site:
+            raise RequestRefused(f"there is no device with the id {shown(device)}", code="device_not_found")
+        return row
+
+    def site(self, name: str) -> SiteRow:
+        """Return a site by its name.
+
+        Raises:
+            RequestRefused: no site has this name.
+        """
+        row = self.sites.site(name) if keys.is_id(name) else None
+        if row is None:
+            raise RequestRefused(f"no site named {shown(name)} has joined", code="site_not_found")
+        return row
+
+    def device_entries(self, rows: Sequence[DeviceRow]) -> tuple[DeviceEntry, ...]:
+        """Return these devices with their reports and their part in rounds."""
+        ids = [row.device for row in rows]
+        check_ins: dict[str, dict[str, CheckIn]] = {device: {} for device in ids}
+        for task in trained_tasks(self.models) if ids else ():
+            for check_in in self.devices.check_ins(task, ids):
+                check_ins[check_in.client][task] = check_in
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            reports = list(pool.map(self.devices.reports, ids))
+        describe = partial(_device, self._make_assessor(chain.from_iterable(reports)))
+        return tuple(map(describe, rows, reports, check_ins.values()))
+
+    def find_unhealthy(self, limit: int, after: str | None) -> tuple[list[DeviceRow], str | None]:
+        """Return at most `limit` unhealthy devices whose ids follow `after`, and the id after which to continue, if any."""
+        by_device = groupby(self.devices.reports_after(after), lambda row: row.device)
+        page = {device: list(reports) for device, reports in islice(by_device, limits.FLEET_SEARCHED_DEVICES + 1)}
+        assess, found = self._make_assessor(chain.from_iterable(page.values())), list[str]()
+        for searched, (device, reports) in enumerate(page.items()):
+            if len(found) == limit or searched == limits.FLEET_SEARCHED_DEVICES:
+                break
+            after = device
+            if any(assess(row).health == "unhealthy" for row in reports):
+                found.append(device)
+        else:
+            after = None
+        return [row for row in self.devices.devices_by_id(found) if row.revoked_at is None], after
+
+    def _make_assessor(self, reports: Iterable[ReportRow]) -> Callable[[ReportRow], DeviceModelEntry]:
+        """Return a function that describes any of these reports, with its device's health."""
+        sources = self.devices.monitoring.find_sources(reports)
+        rollouts = {one.ordered.task: one for one in self.devices.rollouts()}
+        return lambda row: _describe_report(
+            row, rollouts.get(row.report.task), self.now(), sources.get((row.device, row.report.task))
+        )
+
+    def site_entries(self, rows: Sequence[SiteRow]) -> tuple[SiteEntry, ...]:
+        """Return these sites with what has become of their recent work."""
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            jobs = pool.map(self.sites.jobs_of, [row.name for row in rows])
+            return tuple(_site(row, own, self.now()) for row, own in zip(rows, jobs, strict=True))
+
+
+def _describe_report(row: ReportRow, rollout: Rollout | None, now: float, source: SourceRow | None) -> DeviceModelEntry:
+    reported = row.report.model_dump(include=set(DeviceModelEntry.model_fields) - {"failure"})
+    return DeviceModelEntry(
+        **reported | assess_health(row, rollout, now, source).model_dump(),
+        failure=renumber_failure(row.report.failure, rollout),
+        reported_at=row.reported_at,
+    )
+
+
+def _training(task: str, row: CheckIn) -> DeviceTraining:
+    return DeviceTraining(
+        task=task,
+        examples=row.availability.examples,
+        seen_at=utc(row.seen_at, "seconds"),
+        counted=row.counted,
+        refused=row.refused,
+        reason=row.reason,
+        suspended_at=row.set_aside_at,
+    )
+
+
+def _device(
+    assess: Callable[[ReportRow], DeviceModelEntry],
+    row: DeviceRow,
+    reports: list[ReportRow],
+    check_ins: dict[str, CheckIn],
+) -> DeviceEntry:
+    seen = [(utc(one.seen_at, "seconds"), one.software) for one in check_ins.values()]
+    seen += [(one.reported_at, one.report.software) for one in reports]
+    seen.sort(key=lambda one: one[0], reverse=True)
+    return DeviceEntry(
+        device=row.device,
+        name=row.name,
+        state="revoked" if row.revoked_at else "suspended" if row.suspended_at else "enrolled",
+        enrolled_at=row.enrolled_at,
+        suspended_at=row.suspended_at,
+        revoked_at=row.revoked_at,
+        seen_at=seen[0][0] if seen else None,
+        software=next((software for _, software in seen if software is not None), None),
+        models=tuple(map(assess, reports)),
+        training=tuple(_training(task, one) for task, one in check_ins.items()),
+    )
+
+
+def _visit(job: SiteJob) -> SiteVisit | None:
+    """Return the site's latest visit in a run. Rows of earlier versions only say whether it has fetched this work."""
+    return job.visit or (SiteVisit(at=job.opened_at, software=None) if job.outcome.has_asked else None)
+
+
+def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
+    # Earlier work is that of a site that had the name before.
+    jobs = sorted((job for job in jobs if utc(job.opened_at) >= row.joined_at), key=lambda job: -job.opened_at)
+    refusals = [
+        SiteRefusal(run_id=job.terms.run_id, round=job.terms.round, at=utc(job.opened_at, "seconds"), reason=failure[1])
+        for job in jobs
+        if (failure := job.outcome.failure) is not None and (job.outcome.has_ended or now >= job.deadline)
+    ]
+    visits = (visit for visit in map(_visit, jobs) if visit is not None and utc(visit.at) >= row.joined_at)
+    visit = max(visits, key=lambda visit: visit.at, default=None)
+    budget = None if row.declared is None else row.declared.budget
+    return SiteEntry(
+        **row.model_dump(include={"name", "account", "tasks", "joined_at", "left_at"}),
+        state="left" if row.left_at else "suspended" if row.suspended_at else "joined",
+        region=row.wake and region_of(row.wake),
+        suspended_at=row.suspended_at,
+        seen_at=None if visit is None else utc(visit.at, "seconds"),
+        software=None if visit is None else visit.software,
+        refusals=tuple(refusals[:SITE_REFUSALS]),
+        budget=None if budget is None else SiteBudget(epsilon=budget.epsilon, spent=compute_site_epsilon(budget)),
+        masks=None if row.declared is None else row.declared.masks,
+        peers=() if row.declared is None else tuple(sorted(row.declared.peers)),
+    )

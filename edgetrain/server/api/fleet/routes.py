@@ -1,0 +1,194 @@
+"""Routes with which operators manage devices and sites."""
+
+from typing import Any, Final
+
+from edgetrain import contracts, keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.contracts.devices import EnrolmentDocument
+from edgetrain.server.api import queries
+from edgetrain.server.api.fleet import messages as fleet_messages
+from edgetrain.server.api.routes.base import (
+    CHOOSES_CODES,
+    DATA,
+    MODELS,
+    RUNS,
+    STATE_TABLE,
+    STORED,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+)
+
+#: A person's token has the scope `detect`: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
+OPERATORS: Final = ("detect", "fleet", "admin")
+FOR_OPERATORS: Final = "For people of the group `operators`, and machine users with the scope `fleet` or `admin`."
+DEVICE: Final = Reply("The device", fleet_messages.DeviceEntry)
+SITE: Final = Reply("The site", fleet_messages.SiteEntry)
+
+
+def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fields: Any) -> ApiRoute:
+    """Return the declaration of a route for those who manage the fleet."""
+    errors = ("not_an_operator", *errors, *STORED)
+    return ApiRoute(key, "fleet", summary, {200: reply}, errors, FOR_OPERATORS, OPERATORS, **fields)
+
+
+NAMES: Final = keys.DYNAMO_DEVICE_NAMES
+NAMES_PROGRESS: Final = keys.DYNAMO_NAMES_PROGRESS[0]
+#: The tasks, of which each has its own rows of devices that ask for work.
+LISTS_TASKS: Final = Objects(lists=(patterns.PROGRAMS,))
+#: The rows that are shown with a device or a site.
+SHOWN: Final = (
+    Rows(actions=("Query",), partitions=(keys.DYNAMO_REPORTS, keys.DYNAMO_ROLLOUTS, patterns.SITE_WORK)),
+    Rows(actions=("BatchGetItem",), partitions=(patterns.CHECK_INS, keys.DYNAMO_SOURCES)),
+)
+
+# It writes only the index of names, for devices that earlier versions enrolled.
+LIST_FLEET: Final = Function(
+    name="ListFleet",
+    access=Access(
+        models=LISTS_TASKS,
+        state_table=(
+            Rows(actions=("Query", "BatchGetItem"), partitions=(keys.DYNAMO_DEVICES,)),
+            Rows(actions=("Query",), partitions=(keys.DYNAMO_SITES,)),
+            Rows(actions=("Query", "PutItem"), partitions=(NAMES,)),
+            Rows(actions=("GetItem", "PutItem"), partitions=(NAMES_PROGRESS,)),
+            *SHOWN,
+        ),
+    ),
+    variables=(MODELS, STATE_TABLE),
+    rate=limits.OPERATOR_RATE,
+    burst=limits.OPERATOR_BURST,
+)
+# It adds codes, but can neither read one nor sign.
+INVITE_TO_FLEET: Final = Function(
+    name="InviteToFleet",
+    access=Access(
+        data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
+        models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS)),
+        state_table=(
+            Rows(actions=("PutItem",), partitions=(keys.DYNAMO_ENROLMENTS,)),
+            CHOOSES_CODES,
+            Rows(actions=("GetItem",), partitions=(keys.DYNAMO_SITES, NAMES_PROGRESS)),
+            Rows(actions=("Query", "BatchGetItem"), partitions=(keys.DYNAMO_DEVICES,)),
+            Rows(actions=("Query",), partitions=(NAMES,)),
+        ),
+    ),
+    variables=(DATA, RUNS, MODELS, STATE_TABLE, "PUBLISHER_KEY", "OPERATOR_ACCOUNT", "API_URL", "MASK_KEEPER"),
+    extras=("signatures",),
+    publisher=("GetPublicKey",),
+    asks_keeper=True,
+    rate=limits.OPERATOR_RATE,
+    burst=limits.OPERATOR_BURST,
+)
+CHANGE_FLEET: Final = Function(
+    name="ChangeFleet",
+    access=Access(
+        models=LISTS_TASKS,
+        state_table=(
+            Rows(
+                actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_DEVICES, keys.DYNAMO_SITES, patterns.CHECK_INS)
+            ),
+            *SHOWN,
+            CHOOSES_CODES,
+            Rows(actions=("GetItem", "BatchGetItem", "PutItem"), partitions=(patterns.SITE_WORK,)),
+        ),
+    ),
+    variables=(MODELS, STATE_TABLE),
+    answers_rounds=True,
+    rate=limits.OPERATOR_RATE,
+    burst=limits.OPERATOR_BURST,
+)
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListDevices": declare_fleet_route(
+        "GET /devices",
+        "Enrolled devices, by name",
+        Reply("One page", fleet_messages.DeviceList),
+        query=queries.DevicesQuery,
+        function=LIST_FLEET,
+    ),
+    "InviteDevice": declare_fleet_route(
+        "POST /devices",
+        "Create the code with which one device enrols, and cancel earlier ones",
+        Reply("The code, which is a secret", EnrolmentDocument),
+        "name_taken",
+        body=fleet_messages.NewDevice,
+        example={"name": "porch"},
+        records=Records(body=("name",)),
+        function=INVITE_TO_FLEET,
+    ),
+    "SuspendDevice": declare_fleet_route(
+        "POST /devices/{device}/suspend",
+        "Keep a device from training and from sending images",
+        DEVICE,
+        "device_not_found",
+        "revoked",
+        records=Records(reply=("name",)),
+        function=CHANGE_FLEET,
+    ),
+    "ResumeDevice": declare_fleet_route(
+        "POST /devices/{device}/resume",
+        "Lift a device's suspensions",
+        DEVICE,
+        "device_not_found",
+        "revoked",
+        records=Records(reply=("name",)),
+        function=CHANGE_FLEET,
+    ),
+    "RevokeDevice": declare_fleet_route(
+        "POST /devices/{device}/revoke",
+        "Revoke a device's key; this cannot be undone",
+        DEVICE,
+        "device_not_found",
+        "not_confirmed",
+        body=fleet_messages.Confirmation,
+        example={"confirm": "porch"},
+        records=Records(reply=("name",)),
+        function=CHANGE_FLEET,
+    ),
+    "ListSites": declare_fleet_route(
+        "GET /sites",
+        "Sites that have joined, by name",
+        Reply("One page", fleet_messages.SiteList),
+        query=queries.FleetQuery,
+        function=LIST_FLEET,
+    ),
+    "InviteSite": declare_fleet_route(
+        "POST /sites",
+        "Create the invitation with which a site joins, and cancel earlier ones",
+        Reply("The file for the site's owner, which has a secret", contracts.Invitation),
+        "name_taken",
+        body=fleet_messages.NewSite,
+        example={"name": "north", "tasks": ["digits"], "account": "111122223333"},
+        records=Records(body=("name", "tasks", "account")),
+        function=INVITE_TO_FLEET,
+    ),
+    "SuspendSite": declare_fleet_route(
+        "POST /sites/{site}/suspend",
+        "Give a site no work",
+        SITE,
+        "site_not_found",
+        "revoked",
+        function=CHANGE_FLEET,
+    ),
+    "ResumeSite": declare_fleet_route(
+        "POST /sites/{site}/resume",
+        "Lift a site's suspension",
+        SITE,
+        "site_not_found",
+        "revoked",
+        function=CHANGE_FLEET,
+    ),
+    "RevokeSite": declare_fleet_route(
+        "POST /sites/{site}/revoke",
+        "Revoke a site's key; this cannot be undone",
+        SITE,
+        "site_not_found",
+        "not_confirmed",
+        body=fleet_messages.Confirmation,
+        example={"confirm": "north"},
+        function=CHANGE_FLEET,
+    ),
+}

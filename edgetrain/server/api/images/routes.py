@@ -1,0 +1,152 @@
+"""Routes for images: detections, and corrections with their review."""
+
+from typing import Annotated, Final
+
+from pydantic import Field
+
+from edgetrain import keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.server.api import messages, queries, samples
+from edgetrain.server.api.routes.base import (
+    CHANGES_NOTHING,
+    CONTRIBUTORS,
+    DATA,
+    DETECT_MB,
+    FEEDBACK,
+    IMAGE,
+    MODELS,
+    NAMELESS,
+    OBJECTS,
+    OF_ENDPOINT,
+    OF_TASK,
+    STATE_TABLE,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+)
+
+#: A person's token has the scope `contribute`: the functions check whether the person is a reviewer (edgetrain/server/api/callers.py).
+REVIEWERS: Final = ("contribute", "review", "admin")
+FOR_REVIEWERS: Final = (
+    "For reviewers: people of the group `reviewers`, and machine users with the scope `review` or `admin`."
+)
+
+FEEDBACK_ROWS: Final = (keys.dynamo_feedback("*"),)
+
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "DetectObjects": ApiRoute(
+        "POST /detections",
+        "detections",
+        "Detect objects in an image",
+        {
+            200: Reply(
+                "The detections, sorted by score from high to low. The list may be empty",
+                Annotated[list[messages.Prediction], Field(min_length=1, max_length=1)],
+                {
+                    "X-Picture-Id": "Id of the stored image; absent if images are not stored",
+                    "X-Model-Version": "The model version of the endpoint",
+                },
+                samples.PREDICTION,
+            )
+        },
+        (
+            *IMAGE,
+            "name_invalid",
+            "unsupported_media_type",
+            "not_a_detector",
+            *OF_ENDPOINT,
+            *OF_TASK,
+        ),
+        f"JPEG or PNG by content, at most {limits.IMAGE_BYTES} bytes and {limits.IMAGE_SIDE} pixels a side. EXIF's orientation is "
+        "respected: coordinates are those of the upright image. The image is stored for a day under the id in "
+        "`X-Picture-Id`, unless the deployment does not store images.",
+        query=queries.DetectionQuery,
+        body=messages.DetectionRequest,
+        example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.IMAGE}"},
+        files=("image/jpeg", "image/png"),
+        records=CHANGES_NOTHING,
+        function=Function(
+            variables=("ENDPOINTS", "SHARED_ENDPOINT", "PICTURES_BUCKET"),
+            rate=limits.DETECTION_RATE,
+            burst=limits.DETECTION_BURST,
+            memory_mb=DETECT_MB,
+            extras=("pictures",),
+            endpoints="invokes",
+        ),
+    ),
+    "SendFeedback": ApiRoute(
+        "POST /feedback",
+        "feedback",
+        "Send an image with corrected boxes",
+        {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
+        ("sent_picture_not_found", *FEEDBACK),
+        "Refer to the image by the `X-Picture-Id` of a response, or send it as `file`. It is stored until the operator deletes it, "
+        "and used for training after a reviewer has accepted it.",
+        CONTRIBUTORS,
+        body=messages.FeedbackRequest,
+        example=samples.CORRECTION,
+        # The image is copied from those that expire. Its classes are those of a version.
+        records=NAMELESS,
+        function=Function(
+            variables=(MODELS, DATA, STATE_TABLE),
+            access=Access(
+                data=Objects(reads=(patterns.INCOMING, patterns.FEEDBACK), writes=(patterns.FEEDBACK,)),
+                models=Objects(reads=(patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)),
+                state_table=(Rows(actions=("GetItem", "PutItem"), partitions=FEEDBACK_ROWS),),
+            ),
+            rate=limits.FEEDBACK_RATE,
+            burst=limits.FEEDBACK_BURST,
+            memory_mb=DETECT_MB,
+            extras=("pictures",),
+        ),
+    ),
+    "ListFeedback": ApiRoute(
+        "GET /feedback/{task}",
+        "feedback",
+        "List pending or reviewed feedback",
+        {200: Reply("One page", messages.FeedbackList)},
+        ("not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+        query=queries.FeedbackQuery,
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(state_table=(Rows(actions=("Query",), partitions=FEEDBACK_ROWS),)),
+        ),
+    ),
+    "GetFeedback": ApiRoute(
+        "GET /feedback/{task}/{id}",
+        "feedback",
+        "One piece of feedback with a URL for its image",
+        {200: Reply("The boxes and the URL of the image", messages.FeedbackShown)},
+        ("feedback_not_found", "not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(
+                data=Objects(reads=(patterns.FEEDBACK,), tells_missing=False),
+                state_table=(Rows(actions=("GetItem",), partitions=FEEDBACK_ROWS),),
+            ),
+        ),
+    ),
+    "ReviewFeedback": ApiRoute(
+        "POST /feedback/{task}/{id}/review",
+        "feedback",
+        "Accept or reject feedback; the decision is final",
+        {200: Reply("The feedback is reviewed", messages.FeedbackReceipt)},
+        ("decision_invalid", *OBJECTS, "feedback_not_found", "already_reviewed", "not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+        body=messages.ReviewRequest,
+        example={"decision": "accept"},
+        records=Records(body=("decision",)),
+        function=Function(
+            variables=(DATA, STATE_TABLE),
+            access=Access(state_table=(Rows(actions=("GetItem", "PutItem"), partitions=FEEDBACK_ROWS),)),
+        ),
+    ),
+}

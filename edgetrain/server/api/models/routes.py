@@ -1,0 +1,190 @@
+"""Routes for published versions, and for choosing those that endpoints and devices run."""
+
+from typing import Final
+
+from edgetrain import contracts, keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.contracts.devices import RolloutDocument
+from edgetrain.server.api import messages, queries
+from edgetrain.server.api.models import messages as release_messages
+from edgetrain.server.api.routes.base import (
+    MODELS,
+    OF_TASK,
+    RUNS,
+    STATE_TABLE,
+    STORED,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+    with_etag,
+)
+
+#: A person's token has the scope `detect`: the functions check whether the person is an operator (edgetrain/server/api/callers.py).
+RELEASERS: Final = ("detect", "release", "admin")
+FOR_RELEASERS: Final = "For people of the group `operators`, and machine users with the scope `release` or `admin`."
+OF_DETECTOR: Final = ("not_an_operator", "version_not_found", "not_a_detector", *OF_TASK)
+
+
+# It also describes the served tasks (edgetrain/server/api/predictions/routes.py).
+GET_LABELS: Final = Function(
+    name="GetLabels",
+    variables=(MODELS, "FIRST_VERSIONS", "FIRST_LABELS"),
+    access=Access(
+        models=Objects(
+            reads=(patterns.DETECTORS, patterns.VERSION_SPECS, patterns.ONNX_SPECS, patterns.SERVED),
+            lists=(patterns.MODELS,),
+        )
+    ),
+)
+# It changes no endpoint itself: stacks/constructs/promotion_workflow.py.
+START_PROMOTION: Final = Function(
+    name="StartPromotion",
+    access=Access(models=Objects(reads=(*patterns.INTERFACES, patterns.SERVED, patterns.DELETED_VERSIONS))),
+    variables=(MODELS, "ENDPOINTS", "SHARED_ENDPOINT", "STATE_MACHINE_ARN"),
+    executions=("StartExecution", "DescribeExecution"),
+    machine="Promotion",
+    rate=limits.OPERATOR_RATE,
+    burst=limits.OPERATOR_BURST,
+)
+# The only route that signs. It cannot write a version's files, so it cannot give devices anything but published versions.
+ROLL_OUT_MODEL: Final = Function(
+    name="RollOutModel",
+    access=Access(
+        models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES,)),
+        state_table=(
+            Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_ROLLOUTS,)),
+            Rows(actions=("Query",), partitions=(keys.DYNAMO_DEVICES,)),
+        ),
+    ),
+    variables=(MODELS, STATE_TABLE, "PUBLISHER_KEY", "API_ROLLOUTS"),
+    extras=("signatures",),
+    publisher=("GetPublicKey", "Sign"),
+    # It hashes the version's files, and counts the selected ones of all devices.
+    memory_mb=limits.LAMBDA_VCPU_MB,
+    rate=limits.OPERATOR_RATE,
+    burst=limits.OPERATOR_BURST,
+)
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "GetLabels": ApiRoute(
+        "GET /labels/{task}",
+        "models",
+        "Class names of a task",
+        {200: Reply("The labels of the version", messages.Labels)},
+        (*OF_TASK, "version_invalid", "file_not_found"),
+        query=queries.LabelsQuery,
+        function=GET_LABELS,
+    ),
+    "GetLatestModel": ApiRoute(
+        "GET /models/{task}/latest",
+        "models",
+        "The newest published version",
+        with_etag(
+            "The stored manifest of the newest version. Only administrators and operators get the names of its sites",
+            contracts.Manifest,
+            "Strong: the SHA-256 of the manifest",
+            "Not modified",
+        ),
+        OF_TASK,
+        function=Function(
+            variables=(MODELS,),
+            access=Access(models=Objects(reads=(patterns.MANIFESTS,), lists=(patterns.MODELS,))),
+        ),
+    ),
+    "ListModelVersions": ApiRoute(
+        "GET /models/{task}/versions",
+        "models",
+        "Published versions, newest first",
+        {200: Reply("One page", messages.Versions)},
+        (*OF_TASK, "version_not_found"),
+        scopes=RELEASERS,
+        query=queries.VersionsQuery,
+        function=Function(
+            variables=(MODELS,),
+            access=Access(models=Objects(reads=patterns.INTERFACES, lists=(patterns.MODELS,))),
+        ),
+    ),
+    "DownloadModel": ApiRoute(
+        "GET /models/{task}/{version}/download",
+        "models",
+        "Download URLs of a version's files",
+        {200: Reply("A URL for each file", messages.Download)},
+        (*OF_TASK, "version_invalid", "version_not_found", "version_closed", "file_not_found"),
+        f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file. "
+        "A version that sites or devices have trained without noise is only for operators, unless one has opened it or rolled it out.",
+        scopes=RELEASERS,
+        query=queries.DownloadQuery,
+        records=Records(is_wanted=True),
+        # Its role must be allowed to read the objects of the URLs that it signs.
+        function=Function(
+            variables=(MODELS, RUNS),
+            access=Access(models=Objects(reads=(patterns.MODELS,)), runs=Objects(reads=(patterns.RUN,))),
+        ),
+    ),
+    "ListModels": ApiRoute(
+        "GET /models",
+        "models",
+        "Tasks that have versions, with those that are served and rolled out",
+        {200: Reply("All of them", release_messages.ModelList)},
+        STORED,
+        scopes=RELEASERS,
+        function=Function(
+            access=Access(
+                models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED), lists=(patterns.MODELS,)),
+                state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)),),
+            ),
+            variables=(MODELS, STATE_TABLE, "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
+        ),
+    ),
+    "StartPromotion": ApiRoute(
+        "POST /models/{task}/promotions",
+        "releases",
+        "Deploy a version to the task's endpoint",
+        {200: Reply("The promotion has started", release_messages.PromotionEntry)},
+        ("worse_than_constant", *OF_DETECTOR),
+        f"The endpoint stays available. To roll it back, promote an earlier version. {FOR_RELEASERS}",
+        RELEASERS,
+        body=release_messages.PromotionRequest,
+        example={"version": 1},
+        records=Records(body=("version", "force"), reply=("id",)),
+        function=START_PROMOTION,
+    ),
+    "GetPromotion": ApiRoute(
+        "GET /models/{task}/promotions/{id}",
+        "releases",
+        "The state of a promotion",
+        {200: Reply("The promotion", release_messages.PromotionEntry)},
+        ("not_an_operator", "promotion_not_found", *STORED),
+        FOR_RELEASERS,
+        RELEASERS,
+        function=START_PROMOTION,
+    ),
+    "RollOutModel": ApiRoute(
+        "POST /models/{task}/rollout",
+        "releases",
+        "Roll a version out to some or all devices",
+        {200: Reply("The roll-out", RolloutDocument)},
+        ("signing_disabled", "version_damaged", *OF_DETECTOR),
+        FOR_RELEASERS,
+        RELEASERS,
+        body=release_messages.RolloutRequest,
+        example={"version": 1, "percent": 10},
+        records=Records(body=("version", "percent", "stages"), reply=("percent", "sequence")),
+        function=ROLL_OUT_MODEL,
+    ),
+    "RollBackModel": ApiRoute(
+        "POST /models/{task}/rollback",
+        "releases",
+        "Return all devices to the version before the last roll-out",
+        {200: Reply("The roll-out of the previous version", RolloutDocument)},
+        ("not_an_operator", "signing_disabled", "nothing_to_roll_back", "rollout_changed", *OF_TASK),
+        FOR_RELEASERS,
+        RELEASERS,
+        body=release_messages.RollbackRequest,
+        example={"sequence": 2},
+        records=Records(reply=("version", "sequence")),
+        function=ROLL_OUT_MODEL,
+    ),
+}

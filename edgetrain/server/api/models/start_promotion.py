@@ -1,0 +1,93 @@
+"""`POST /models/{task}/promotions` and `GET /models/{task}/promotions/{id}`: deploy a version to its endpoint, and follow that.
+
+A cold endpoint may need longer than a request lasts, so an execution of the state machine `Promotion` does the work
+(`edgetrain.server.central.serve_version`).
+"""
+
+import json
+from collections.abc import Callable, Mapping
+from datetime import datetime
+
+from edgetrain import keys
+from edgetrain.contracts import VersionPromotion
+from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
+from edgetrain.models.detection.baselines import worse_than_constant
+from edgetrain.models.evaluation.comparison import warn_about
+from edgetrain.server.api.callers import check_operator
+from edgetrain.server.api.http import Request, Response, fresh, parameters, read_body, shown
+from edgetrain.server.api.models.catalogue import Catalogue, checked_task
+from edgetrain.server.api.models.messages import PromotionEntry, PromotionRequest
+from edgetrain.server.state.central.endpoints import no_endpoint
+from edgetrain.storage.executions import Execution, Executions, fresh_run_id
+
+
+def start_promotion(
+    catalogue: Catalogue,
+    endpoints: Mapping[str, str],
+    shared: str | None,
+    executions: Executions,
+    now: Callable[[], datetime],
+    request: Request,
+) -> Response:
+    """Start a promotion.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or the version is missing or unfit.
+    """
+    check_operator(request, "release")
+    parameters(request)
+    task, wanted = checked_task(request.path["task"]), read_body(request, PromotionRequest)
+    if (endpoint := endpoints.get(task, shared)) is None:
+        raise no_endpoint(task)
+    manifest = catalogue.usable(task, wanted.version)
+    if not wanted.force and (worse := worse_than_constant(manifest.metrics)) is not None:
+        raise RequestRefused(
+            f"version {wanted.version} is not deployed without force: {worse}", code="worse_than_constant"
+        )
+    live = catalogue.live(task, {})
+    comparison = (
+        None if live is None or live == wanted.version else catalogue.compare(manifest, catalogue.manifest(task, live))
+    )
+    promotion = VersionPromotion(
+        id=fresh_run_id(task, now()),
+        task=task,
+        version=wanted.version,
+        endpoint=endpoint,
+        before=catalogue.served_pointer(task),
+        warning=warn_about(manifest, comparison, catalogue.read_onnx_caveats(manifest)),
+    )
+    catalogue.refuse_deleted(task, wanted.version)
+    if executions.start(promotion.id, promotion.model_dump_json()) is None:
+        raise TransientError(f"an execution named {promotion.id!r} was started at the same time")
+    return fresh(_running(promotion.id, promotion))
+
+
+def get_promotion(executions: Executions, request: Request) -> Response:
+    """Return the state of a promotion.
+
+    Raises:
+        RequestRefused: the caller is not an operator, or the task has no such promotion.
+    """
+    check_operator(request, "release")
+    parameters(request)
+    task, name = request.path["task"], request.path["id"]
+    execution = executions.named(name) if keys.is_id(name) else None
+    promotion = None if execution is None else VersionPromotion.model_validate_json(execution.input or "")
+    if execution is None or promotion is None or promotion.task != task:
+        raise RequestRefused(f"task {shown(task)} has no promotion {shown(name)}", code="promotion_not_found")
+    entry = _running(name, promotion)
+    if execution.status in ("RUNNING", "SUCCEEDED"):
+        return fresh(entry.model_copy(update={"status": execution.status}))
+    return fresh(entry.model_copy(update={"status": "FAILED", "error": _why(execution)}))
+
+
+def _running(name: str, promotion: VersionPromotion) -> PromotionEntry:
+    return PromotionEntry(
+        id=name, task=promotion.task, version=promotion.version, status="RUNNING", error=None, warning=promotion.warning
+    )
+
+
+def _why(execution: Execution) -> str:
+    if execution.error == PromotionFailed.__name__:
+        return str(json.loads(execution.cause or "")["errorMessage"])
+    return f"the promotion did not finish ({execution.error or execution.status}): check the endpoint's log, and promote again"

@@ -1,0 +1,28 @@
+"""`GET /monitoring` and `GET /models/{task}/{version}/monitoring`."""
+
+from collections.abc import Callable, Iterable
+
+from edgetrain.contracts.schedules import ScheduleEntry
+from edgetrain.server.api.callers import check_operator
+from edgetrain.server.api.http import Request, Response, fresh, parameters
+from edgetrain.server.api.models.catalogue import Catalogue, checked_version
+from edgetrain.server.api.monitoring.messages import MonitoringOverview
+from edgetrain.server.history.monitoring import read_monitoring
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+
+
+def get_monitoring(
+    monitoring: MonitoringStore, list_schedules: Callable[[], Iterable[ScheduleEntry]], request: Request
+) -> Response:
+    """Return what needs attention, and the schedules. Raises `RequestRefused` unless the caller is an operator."""
+    check_operator(request, "fleet")
+    parameters(request)
+    return fresh(MonitoringOverview(attention=tuple(monitoring.list_attention()), schedules=tuple(list_schedules())))
+
+
+def get_version_monitoring(monitoring: MonitoringStore, catalogue: Catalogue, request: Request) -> Response:
+    """Return a version's judgements and evaluations. Raises `RequestRefused` for others than operators, or an unknown version."""
+    check_operator(request, "fleet")
+    parameters(request)
+    manifest = catalogue.manifest(request.path["task"], checked_version(request.path["version"]))
+    return fresh(read_monitoring(monitoring, manifest))

@@ -1,0 +1,91 @@
+"""`POST /predictions`: pass the body to the task's endpoint, and its answer to the caller. Neither is parsed here."""
+
+import re
+from typing import Final
+from urllib.parse import quote
+
+from edgetrain import limits
+from edgetrain.errors import RequestRefused
+from edgetrain.inputs.images.structure import JPEG, PNG, media_type
+from edgetrain.inputs.registry import describe_media_types, list_media_types
+from edgetrain.server.api.http import MODEL_VERSION, NO_STORE, Request, Response, charset_of, read_query, shown
+from edgetrain.server.api.ports import Endpoints
+from edgetrain.server.api.predictions.messages import PredictionQuery
+
+JSON: Final = "application/json"
+CSV: Final = "text/csv"
+BINARY: Final = "application/octet-stream"
+#: Content type -> the one that the endpoint gets. An image's format is detected from its content.
+TYPES: Final = {
+    JSON: JSON,
+    **dict.fromkeys((CSV, BINARY, "application/csv", "application/vnd.ms-excel"), CSV),  # the last is Windows's name
+    **dict.fromkeys((JPEG, "image/jpg", "image/pjpeg", "application/x-image"), JPEG),
+    PNG: PNG,
+}
+CHARSET: Final = re.compile(r"[a-z0-9_.:-]{1,40}", re.ASCII)
+#: API Gateway decodes JSON and `text/*` as UTF-8, and puts this character in place of each other byte.
+REPLACED: Final = "\ufffd".encode()
+
+
+def make_predictions(endpoints: Endpoints, request: Request) -> Response:
+    """Return the answers of the task's live version.
+
+    Raises:
+        RequestRefused: the query or the input is invalid, or no version of the task has been promoted.
+        ServiceBusy: the endpoint does not answer.
+    """
+    query, body = read_query(request, PredictionQuery), request.body
+    if len(body) > limits.PREDICTION_BYTES:
+        raise RequestRefused(
+            f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}; "
+            "send fewer rows at once, a smaller image or a shorter recording",
+            code="input_too_large",
+        )
+    kind = _media_type(request)
+    if not body:
+        raise RequestRefused("the body is empty: expected JSON, a CSV file, an image or a sound", code="input_invalid")
+    notation = query.model_dump(include={"date_order", "decimal_mark", "separator", "count"}, exclude_none=True)
+    if query.rate is not None:
+        notation["rate"] = repr(query.rate)
+    if query.time_column is not None:
+        notation["time_column"] = quote(query.time_column, safe="")
+    reply = endpoints.predict(
+        query.task, body, kind, min_score=query.min_score, max_detections=query.max_detections, notation=notation
+    )
+    version = {} if reply.version is None else {MODEL_VERSION: reply.version}
+    return Response(200, reply.body, {"Cache-Control": NO_STORE, **version})
+
+
+def _media_type(request: Request) -> str:
+    """Return the body's type for the endpoint, with the caller's charset.
+
+    Raises:
+        RequestRefused: the type is not supported, or the body has not arrived as it was sent.
+    """
+    if request.headers.get("content-encoding", "identity").strip().lower() != "identity":
+        raise _unsupported("the body is compressed: expected an uncompressed body without Content-Encoding")
+    sent = request.headers.get("content-type", "")
+    kind = sent.partition(";")[0].strip().lower()
+    if (passed_on := TYPES.get(kind) or _find_known_type(kind)) is None:
+        raise _unsupported(f"the content type is {shown(sent)}: expected {describe_media_types()}")
+    if kind in {JSON, CSV} and (at := request.body.find(REPLACED)) >= 0:
+        line = request.body.count(b"\n", 0, at) + 1
+        remedy = f", or the file with Content-Type: {BINARY}" if kind == CSV else ""
+        raise RequestRefused(f"line {line} of the body is not UTF-8: send UTF-8{remedy}", code="input_invalid")
+    if kind == BINARY and (image := media_type(request.body)):
+        return image
+    if (charset := charset_of(request)) is not None and not CHARSET.fullmatch(charset):
+        raise _unsupported(f"the charset is {shown(charset)}: expected a name such as utf-8 or windows-1252")
+    return passed_on if charset is None else f"{passed_on}; charset={charset}"
+
+
+def _find_known_type(sent: str) -> str | None:
+    """Return the content type under which a kind of input takes a file. Sound has many, and its decoder finds or names the format."""
+    known = list_media_types()
+    if sent in known:
+        return sent
+    return next((one for one in known if one.startswith("audio/") and sent.startswith("audio/")), None)
+
+
+def _unsupported(message: str) -> RequestRefused:
+    return RequestRefused(message, code="input_type")

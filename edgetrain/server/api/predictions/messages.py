@@ -1,0 +1,73 @@
+"""The query, the request and the responses of the routes for predictions."""
+
+from typing import Any, Literal
+
+from pydantic import Field
+
+from edgetrain import limits
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.predictions import ModelInterface, Takes
+from edgetrain.contracts.tasks import Kind
+from edgetrain.server.api.queries import TaskName
+
+
+class PredictionQuery(Contract):
+    """`POST /predictions`."""
+
+    task: TaskName = Field(description="The task whose live version answers", examples=["objects"])
+    min_score: float | None = Field(default=None, ge=0, le=1, description="Only for detectors: minimum score")
+    max_detections: int | None = Field(
+        default=None, ge=1, le=limits.MAX_DETECTIONS, description="Only for detectors: maximum number in an image"
+    )
+    date_order: Literal["day-first", "month-first"] | None = Field(
+        default=None, description="Only for rows: the meaning of 01/02/2024, in place of the task's"
+    )
+    decimal_mark: Literal["point", "comma"] | None = Field(
+        default=None, description="Only for rows: the meaning of 1.250 in text, in place of the task's"
+    )
+    separator: Literal["semicolon"] | None = Field(
+        default=None,
+        description="Only for rows in JSON: their texts are the cells of a file with semicolons, and are read alike",
+    )
+    rate: float | None = Field(
+        default=None, gt=0, allow_inf_nan=False, description="Only for a log without times: its rows per second"
+    )
+    time_column: str | None = Field(
+        default=None,
+        min_length=1,
+        max_length=64,
+        description="Only for a log: its column of times, in place of the task's",
+    )
+    count: Literal["no"] | None = Field(default=None, description="Leave a test request out of the monitoring")
+
+
+class PredictionRequest(Contract):
+    """The input of a model. `GET /predictions/{task}` describes an instance."""
+
+    instances: list[dict[str, Any] | list[Any]] = Field(
+        min_length=1,
+        description='Rows by column name (null is a gap), nested or flat lists of numbers, or files {"data": "<base64>"}. '
+        "For a model of logs, the rows are one log.",
+    )
+
+
+class ServedTaskEntry(Contract):
+    """A task that answers."""
+
+    task: Identifier
+    title: str
+    version: int = Field(description="The live version.")
+    kind: Kind
+    takes: Takes
+
+
+class ServedTasks(Contract):
+    """The tasks that answer, by name."""
+
+    tasks: tuple[ServedTaskEntry, ...]
+
+
+class ServedTask(ModelInterface):
+    """The input and the answers of a task's live version."""
+
+    version: int = Field(description="The live version.")

@@ -1,0 +1,93 @@
+"""Routes for predictions, and for the description of their input."""
+
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts.predictions import PredictionsReply
+from edgetrain.contracts.scopes import PERSON
+from edgetrain.server.api import samples
+from edgetrain.server.api.models.routes import GET_LABELS
+from edgetrain.server.api.predictions import messages
+from edgetrain.server.api.routes.base import (
+    CHANGES_NOTHING,
+    OF_ENDPOINT,
+    OF_TASK,
+    STORED,
+    ApiRoute,
+    Examples,
+    Function,
+    Reply,
+    with_etag,
+)
+
+PREDICTORS: Final = ("predict", PERSON, "admin")
+FOR_PREDICTORS: Final = "For everyone who has signed in, and machine users with the scope `predict` or `admin`."
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListServedTasks": ApiRoute(
+        "GET /predictions",
+        "predictions",
+        "Tasks that answer",
+        {200: Reply("All tasks with a live version", messages.ServedTasks, example={"tasks": [samples.SERVED]})},
+        STORED,
+        FOR_PREDICTORS,
+        PREDICTORS,
+        function=GET_LABELS,
+    ),
+    "GetServedTask": ApiRoute(
+        "GET /predictions/{task}",
+        "predictions",
+        "The input and the answers of a task",
+        with_etag(
+            "The description of the live version",
+            messages.ServedTask,
+            "Strong: the SHA-256 of the body",
+            "Not modified",
+            example=samples.INTERFACE,
+        ),
+        OF_TASK,
+        FOR_PREDICTORS,
+        PREDICTORS,
+        function=GET_LABELS,
+    ),
+    "MakePredictions": ApiRoute(
+        "POST /predictions",
+        "predictions",
+        "Predict with a task's live version",
+        {
+            200: Reply(
+                "One answer for each instance or window, in their order",
+                PredictionsReply,
+                {"X-Model-Version": "The version that has answered"},
+                Examples(samples.ANSWERS),
+            )
+        },
+        ("input_invalid", "input_too_large", "input_type", "task_not_found", *OF_ENDPOINT),
+        f"JSON, a CSV file with a header, or one image or sound: at most {limits.PREDICTION_BYTES} bytes, and the task's `most_instances`. "
+        "Send a CSV file that is not UTF-8 as `application/octet-stream`. The input is neither stored nor logged. "
+        f"{FOR_PREDICTORS}",
+        PREDICTORS,
+        query=messages.PredictionQuery,
+        body=messages.PredictionRequest,
+        example=Examples({name: {"instances": [one]} for name, one in samples.INSTANCES.items()}),
+        files=(
+            "text/csv",
+            "image/jpeg",
+            "image/png",
+            "audio/wav",
+            "audio/flac",
+            "audio/ogg",
+            "audio/mpeg",
+            "application/octet-stream",
+        ),
+        # It has no grant on a bucket or a table, so it cannot store an input.
+        records=CHANGES_NOTHING,
+        function=Function(
+            variables=("ENDPOINTS", "SHARED_ENDPOINT"),
+            rate=limits.PREDICTION_RATE,
+            burst=limits.PREDICTION_BURST,
+            memory_mb=limits.LAMBDA_VCPU_MB,
+            endpoints="invokes",
+        ),
+    ),
+}

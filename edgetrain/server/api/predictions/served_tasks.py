@@ -1,0 +1,56 @@
+"""`GET /predictions` and `GET /predictions/{task}`: list the tasks that answer, and describe the input of one."""
+
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Final
+
+from edgetrain.errors import RequestRefused
+from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters
+from edgetrain.server.api.models.catalogue import Catalogue, checked_task
+from edgetrain.server.api.models.get_latest_model import unless_unchanged
+from edgetrain.server.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTasks
+from edgetrain.server.state.central.endpoints import not_promoted
+
+#: Tasks that are read at once; boto3 keeps ten connections.
+AT_ONCE: Final = 8
+
+
+def list_served_tasks(catalogue: Catalogue, first_versions: Mapping[str, int | None], request: Request) -> Response:
+    """Return the tasks that have a live version. `first_versions`: see `Catalogue.labelled`.
+
+    Raises:
+        RequestRefused: the query has parameters.
+    """
+    parameters(request)
+    published = catalogue.published()
+    names = sorted(published)
+    with ThreadPoolExecutor(AT_ONCE) as threads:
+        versions = threads.map(partial(catalogue.live, first_versions=first_versions), names)
+        live = {task: one for task, one in zip(names, versions, strict=True) if one and one in published[task]}
+        served = threads.map(partial(_described, catalogue), live, live.values())
+    tasks = (ServedTaskEntry(**one.model_dump(include=set(ServedTaskEntry.model_fields))) for one in served)
+    return Response(200, ServedTasks(tasks=tuple(tasks)), {"Cache-Control": REVALIDATE})
+
+
+def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | None], request: Request) -> Response:
+    """Return the input and the answers of a task's live version, or 304 if the caller has them.
+
+    Raises:
+        RequestRefused: the task has no live version, or its first one has not been registered.
+    """
+    parameters(request)
+    task = checked_task(request.path["task"])
+    version = catalogue.live(task, first_versions)
+    if version is None:
+        raise not_promoted(task)
+    if version == first_versions.get(task) and not catalogue.published(task):
+        raise RequestRefused(
+            f"the first version of task {task} has not been registered yet: an operator can run `edgetrain setup`",
+            code="task_not_found",
+        )
+    return unless_unchanged(request, _described(catalogue, task, version).model_dump_json().encode())
+
+
+def _described(catalogue: Catalogue, task: str, version: int) -> ServedTask:
+    return ServedTask(**{**dict(catalogue.interface(task, version)), "task": task, "version": version})

@@ -1,0 +1,61 @@
+"""`POST /device/rounds/{id}/evaluation`: take a device's tally of a run's last model."""
+
+from edgetrain import limits
+from edgetrain.contracts import EvaluationAnswer, Receipt, Tally
+from edgetrain.errors import RequestRefused
+from edgetrain.server.api.callers import changing
+from edgetrain.server.api.http import Request, Response, parameters, read_body
+from edgetrain.server.api.rounds.contributions import Held, Rounds, held_ticket, tell_waiting
+from edgetrain.server.api.rounds.offered_updates import store_tally
+from edgetrain.server.state.fleet.devices import DeviceStore
+
+
+def add_evaluation(rounds: Rounds, devices: DeviceStore, request: Request) -> Response:
+    """Count the tally, or give the ticket's seat to another device if there is none. A ticket's first answer stays.
+
+    Raises:
+        RequestRefused: the answer is late, or its ticket is unknown, another client's, or for training.
+    """
+    parameters(request)
+    answer = read_body(request, EvaluationAnswer, limits.TALLY_MESSAGE_BYTES)
+    changing(devices, request)
+    held = held_ticket(rounds, request, answer.ticket)
+    if not held.row.is_evaluation:
+        raise RequestRefused("the ticket is for training: expected an update, with its tally", code="ticket_unknown")
+    if held.row.state == "GIVEN" and answer.tally is not None:
+        _count(rounds, held, answer.ticket, answer.tally)
+    elif held.row.state == "GIVEN":
+        _decline(rounds, held, answer.ticket)
+    tell_waiting(rounds, held)  # also in a repetition: the function that counted it may have died before this
+    return Response(204, None)
+
+
+def _count(rounds: Rounds, held: Held, ticket: str, tally: Tally) -> None:
+    opened, client = held.open_round(rounds.now()).round, held.row.client
+    stored = store_tally(rounds, opened, client, tally)
+    receipt = Receipt(
+        run_id=opened.run_id,
+        round=opened.round,
+        client=client,
+        key=stored.key,
+        version_id=stored.version_id,
+        sha256=stored.sha256,
+        size=stored.size,
+        num_examples=0,
+        kind=held.row.kind,
+        can_measure=True,
+    )
+    if not rounds.tickets.count(opened, ticket, held.row, receipt):
+        raise held.late("has enough tallies, or has ended")
+
+
+def _decline(rounds: Rounds, held: Held, ticket: str) -> None:
+    declined = held.row.model_copy(update={"state": "REFUSED"})
+    row = rounds.tickets.change_ticket(
+        held.run_id,
+        held.round,
+        ticket,
+        lambda current: declined if current in (None, held.row) else current or declined,
+    )
+    if row == declined and held.opened is not None and held.is_of(held.opened):
+        rounds.tickets.free_seat(held.opened.round)

@@ -1,0 +1,170 @@
+"""Shared parts of the routes for clients that train: identify the sender, and find the ticket of a request."""
+
+import hashlib
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Final
+
+from edgetrain.contracts import ClientKind, OpenRound, StoredFile, TaskSpec, TicketRow
+from edgetrain.errors import RequestRefused
+from edgetrain.keys import ID_PATTERN
+from edgetrain.server.api.callers import check_not_suspended
+from edgetrain.server.api.http import Request, shown
+from edgetrain.server.api.ports import Uploads
+from edgetrain.server.api.rounds.pacing import Pace
+from edgetrain.server.state.fleet.tickets import Opened, TicketStore
+from edgetrain.server.state.trained_tasks import is_trained
+from edgetrain.server.state.waiting import WaitingTasks
+
+#: Separates the parts of a round's id. It occurs in none of them, and URLs need no escape for it.
+BETWEEN: Final = "~"
+#: Digits of a SHA-256: enough to distinguish people and their browsers, and short enough for an id.
+DIGITS: Final = 20
+ROUND_ID: Final = re.compile(BETWEEN.join((*[f"({ID_PATTERN.strip('^$')})"] * 2, "([1-9][0-9]{0,4})")), re.ASCII)
+
+
+@dataclass(frozen=True)
+class Rounds:
+    """The services that these routes use. `now` is in seconds since 1970."""
+
+    tickets: TicketStore
+    waiting: WaitingTasks
+    models: Uploads
+    runs: Uploads
+    now: Callable[[], float]
+    #: Tasks that are known to have a training program; a program is never removed.
+    trained: set[str] = field(default_factory=set)
+
+    #: The most recently read `task.json`, which never changes.
+    specs: dict[StoredFile, TaskSpec] = field(default_factory=dict)
+    #: The pause of idle devices, if the deployment fixes it.
+    idle_seconds: int | None = None
+
+    @cached_property
+    def pace(self) -> Pace:
+        """Return this process's view of the fleet's pace."""
+        return Pace(self.tickets.pollers, self.idle_seconds)
+
+    def spec(self, file: StoredFile) -> TaskSpec:
+        """Return the description of a round's program."""
+        if (spec := self.specs.get(file)) is None:
+            spec = TaskSpec.model_validate_json(self.models.get(file.key))
+            self.specs.clear()
+            self.specs[file] = spec
+        return spec
+
+    def trains(self, task: str) -> bool:
+        """Return whether a task has a training program."""
+        if task not in self.trained and is_trained(self.models, task):
+            self.trained.add(task)
+        return task in self.trained
+
+
+@dataclass(frozen=True)
+class Sender:
+    """A device, or a person with any number of browsers. A client's id begins with its sender's name, which a ticket shows."""
+
+    kind: ClientKind
+    name: str
+
+    def client(self, browser: str) -> str:
+        """Return the client id of the device, or of one of the person's browsers."""
+        return f"{self._browsers}{_digest(browser)}" if self.kind == "browser" else self.name
+
+    def owns(self, client: str) -> bool:
+        """Return whether the client is this device, or a browser of this person."""
+        return client.startswith(self._browsers) if self.kind == "browser" else client == self.name
+
+    @property
+    def _browsers(self) -> str:
+        return f"b-{self.name}-"
+
+
+def sender_of(request: Request) -> Sender:
+    """Return the sender that the authoriser identified.
+
+    Raises:
+        RequestRefused: an operator has suspended it.
+    """
+    check_not_suspended(request)
+    if "device" in request.caller:
+        return Sender("device", request.caller["device"])
+    return Sender("browser", _digest(request.claims["sub"]))
+
+
+def round_id(opened: OpenRound) -> str:
+    """Return the id of a round in the API's paths."""
+    return BETWEEN.join((opened.task, opened.run_id, str(opened.round)))
+
+
+@dataclass(frozen=True)
+class Held:
+    """A client's ticket, and the run's latest open round, or None if the run has none."""
+
+    row: TicketRow
+    run_id: str
+    round: int
+    opened: Opened | None
+
+    def is_of(self, opened: Opened) -> bool:
+        """Return whether the ticket belongs to this opening of its run."""
+        return (opened.round.round, opened.round.is_evaluation) == (self.round, self.row.is_evaluation)
+
+    def open_round(self, now: float) -> Opened:
+        """Return the ticket's round.
+
+        Raises:
+            RequestRefused: it takes no more updates; the message says why.
+        """
+        if self.opened is None or not self.is_of(self.opened) or self.opened.closed:
+            raise self.late("is over")
+        if now >= self.opened.round.deadline:
+            raise self.late("is past its deadline")
+        if not self.opened.waits(now):
+            raise self.late("has enough updates")
+        return self.opened
+
+    def late(self, why: str) -> RequestRefused:
+        """Return the error for an update that comes too late."""
+        return RequestRefused(f"round {self.round} of {self.run_id} {why}: ask for new work", code="update_late")
+
+
+def held_ticket(rounds: Rounds, request: Request, ticket: str) -> Held:
+    """Return the ticket that a request names.
+
+    Raises:
+        RequestRefused: the round has no such ticket, or it belongs to another client.
+    """
+    task, run_id, number = _parts(request.path["id"])
+    row = rounds.tickets.ticket(run_id, number, ticket)
+    if row is None:
+        raise _unknown(request.path["id"])
+    if not sender_of(request).owns(row.client):
+        raise RequestRefused("the ticket belongs to another client", code="ticket_of_another")
+    return Held(row, run_id, number, rounds.tickets.opened(task, run_id))
+
+
+def tell_waiting(rounds: Rounds, held: Held) -> None:
+    """Notify the state machine that the ticket's round is complete, or that a client is still working."""
+    opened = held.opened and rounds.tickets.opened(held.opened.round.task, held.run_id)
+    if opened is not None and held.is_of(opened):
+        done = opened.received >= opened.round.goal
+        (rounds.waiting.succeed if done else rounds.waiting.beat)(opened.round.task_token)
+
+
+def _parts(text: str) -> tuple[str, str, int]:
+    match = ROUND_ID.fullmatch(text)
+    if match is None:
+        raise _unknown(text)
+    task, run_id, number = match.groups()
+    return task, run_id, int(number)
+
+
+def _unknown(text: str) -> RequestRefused:
+    return RequestRefused(f"the ticket is unknown in round {shown(text)}", code="ticket_unknown")
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:DIGITS]

@@ -1,0 +1,281 @@
+"""`GET /tasks/next`: return work for one client in one round, or the time of the next request."""
+
+import json
+import math
+from datetime import UTC, datetime
+from functools import partial
+from typing import Final
+
+from pydantic import ValidationError
+
+from edgetrain import limits
+from edgetrain.contracts import Availability, CheckIn, CountedUpdate, OpenRound, StoredFile, TaskFile, Ticket, TicketRow
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.fleet.pace import UNKNOWN_TASK
+from edgetrain.federated.fleet.software import software_of
+from edgetrain.federated.invitations import (
+    compute_sweep_interval,
+    count_free_seats,
+    derive_ticket_id,
+    find_reason_to_wait,
+    is_invited,
+)
+from edgetrain.federated.protocol.features import (
+    CODE,
+    LEARNER,
+    LEGACY_FEATURES,
+    METRICS,
+    adapt_terms,
+    list_required_features,
+)
+from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_number, shown
+from edgetrain.server.api.models.catalogue import checked_task
+from edgetrain.server.api.ports import VersionStore
+from edgetrain.server.api.queries import BrowserWorkQuery
+from edgetrain.server.api.rounds.contributions import Rounds, Sender, round_id, sender_of
+from edgetrain.server.api.rounds.pacing import read_poll_seconds
+from edgetrain.server.state.fleet.tickets import Opened
+
+#: Length of a browser's id. The browser creates it once and stores it with the drawings.
+BROWSER_CHARACTERS: Final = range(16, 65)
+#: A browser counts as new for one day.
+NEW_SECONDS: Final = 86_400
+#: In seconds since 1970. The clock of a device may be wrong, so any time that a file can have is accepted.
+MAX_FILE_TIME: Final = 2**63
+
+
+def get_next_task(rounds: Rounds, request: Request) -> Response:
+    """Return a ticket for an open round. A client that already has a ticket gets the same one again.
+
+    Without work the answer is 204 with `Retry-After`. `X-Waits-For` gives the reason if the client is not ready, lacks a feature, or if the
+    task has no program: its name may be wrong, or its data may not be imported yet.
+
+    Raises:
+        RequestRefused: a parameter is wrong, the client is suspended, or its owner has added too many browsers today.
+    """
+    try:
+        return _next_task(rounds, request)
+    except RequestRefused as error:
+        if error.code == "client_set_aside":  # a suspended device keeps asking
+            rounds.pace.count_unpaced(request.caller.get("device", ""), rounds.now())
+        raise
+
+
+def _next_task(rounds: Rounds, request: Request) -> Response:
+    query = parameters(request, *BrowserWorkQuery.model_fields)
+    sender, task = sender_of(request), checked_task(query.get("task", ""))
+    client, availability = _client(sender, query.get("browser")), _availability(query)
+    features, now = _features(request, query), rounds.now()
+    if (
+        sender.kind == "browser"
+    ):  # any user may claim features, and a learner's global model shows more than its version
+        features = frozenset(name for name in features if name != METRICS and not name.startswith(LEARNER))
+    software = software_of(request.headers)
+    every = read_poll_seconds(request) if sender.kind == "device" else None
+    seen = CheckIn(
+        client=client,
+        kind=sender.kind,
+        availability=availability,
+        seen_at=now,
+        software=software,
+        data_changed_at=read_number(request, "X-Data-Changed", 0, MAX_FILE_TIME),
+    )
+    known = _check_in(rounds, task, sender, seen)
+    openings, held, done = rounds.tickets.openings(task), find_reason_to_wait(availability), False
+    shown_to_it = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
+    able = [opened for opened in shown_to_it if features.issuperset(list_required_features(opened.round))]
+    for opened in sorted(able, key=lambda opened: opened.round.opened_at) if held is None else ():
+        ticket = _ticket(rounds, opened, known, now)
+        done = done or (ticket is not None and ticket.state != "GIVEN")
+        # An aborted execution leaves its round open, but no longer waits for updates.
+        if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
+            work = ticket_of(
+                rounds,
+                opened.round,
+                client,
+                now,
+                features,
+                known.last_updates.get(opened.round.run_id),
+                names_features="features" in query,
+            )
+            if known.seen_at == now:  # otherwise an earlier request has counted it
+                _pause(rounds, task, seen, openings, every)
+            return Response(200, work, {"Cache-Control": NO_STORE})
+    is_known = bool(openings) or rounds.trains(task)
+    reason: str | None = held or (None if is_known else "program")
+    if reason is None and not able and any(now < opened.round.deadline for opened in shown_to_it):
+        lacking = (
+            {name for name in list_required_features(opened.round) if name not in features} for opened in shown_to_it
+        )
+        reason = "code" if any(all(name.startswith(CODE) for name in names) for names in lacking) else "upgrade"
+        if sender.kind == "browser" and all(opened.round.trainer for opened in shown_to_it):
+            reason = "trainer"
+        elif sender.kind == "browser" and all(opened.round.learner for opened in shown_to_it):
+            reason = "learner"
+    pause = _pause(rounds, task if is_known else UNKNOWN_TASK, seen, openings, every, done=done)
+    headers = {"Cache-Control": NO_STORE, "Retry-After": str(pause)}
+    return Response(204, None, headers if reason is None else {**headers, "X-Waits-For": reason})
+
+
+def _client(sender: Sender, browser: str | None) -> str:
+    if sender.kind == "device" and browser is not None:
+        raise _wrong("browser is only for browsers: devices must omit it")
+    if sender.kind == "browser" and (
+        browser is None or len(browser) not in BROWSER_CHARACTERS or not browser.isalnum()
+    ):
+        raise _wrong(
+            f"browser is {shown(browser or '')}: expected 16 to 64 letters and digits, generated once and stored"
+        )
+    return sender.client(browser or "")
+
+
+def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
+    """Return the features that a client has. A web page that names none may be of the first version, which ignores unknown fields."""
+    if "features" in query:
+        return frozenset(name.strip() for name in query["features"].split(","))
+    return frozenset() if "origin" in request.headers else LEGACY_FEATURES
+
+
+def _availability(query: dict[str, str]) -> Availability:
+    """Parse a client's availability.
+
+    Values may be in JSON, `examples=120&battery=0.8&charging=true`, or in Python's form: `charging=True`.
+    """
+    values = {}
+    for name in Availability.model_fields.keys() & query.keys():
+        try:
+            values[name] = json.loads(query[name].lower())
+        except (ValueError, RecursionError) as error:
+            raise _wrong(f"{name} is {shown(query[name])}: expected a number, true or false") from error
+    try:
+        return Availability.model_validate(values)
+    except ValidationError as error:
+        first = error.errors(include_url=False, include_input=False)[0]
+        raise _wrong(f"{first['loc'][0]} is invalid: {first['msg']}") from error
+
+
+def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> CheckIn:
+    """Return the client's row in the registry, and update it with what is `seen` now if it is out of date; most requests only read it."""
+    client, now = seen.client, seen.seen_at
+    row = rounds.tickets.checked_in(task, client)
+    if row is None and sender.kind == "browser":
+        new = rounds.tickets.add_browser(sender.name, client, now, now + NEW_SECONDS)
+        if new > limits.NEW_BROWSERS:
+            raise RequestRefused(
+                f"{new} new browsers have joined with your account today: expected at most {limits.NEW_BROWSERS}",
+                code="too_many_browsers",
+            )
+    if row is not None and row.set_aside_at is not None:
+        raise RequestRefused(
+            f"client {client} is suspended after {row.refused} refused updates in a row ({row.reason}): the federation's operator "
+            "can lift the suspension",
+            code="client_set_aside",
+        )
+    if (
+        row is None
+        or row.seen_at < now - limits.CHECK_IN_KEPT_SECONDS
+        or row.data_changed_at != seen.data_changed_at
+        or find_reason_to_wait(row.availability) != find_reason_to_wait(seen.availability)
+    ):
+        return rounds.tickets.check_in(task, client, partial(_updated, seen))
+    return row
+
+
+def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
+    latest = {name: getattr(seen, name) for name in ("availability", "seen_at", "software", "data_changed_at")}
+    return seen if row is None else row.model_copy(update=latest)
+
+
+def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> TicketRow | None:
+    """Return the client's ticket for this round, or None if the client gets none. A private round charges it for the ticket."""
+    row, client = opened.round, known.client
+    if not known.may_join(row.run_id, row.round, row.device_rounds):
+        return None
+    if row.only_devices is not None and client not in row.only_devices:
+        return None
+    if not opened.waits(now + limits.MIN_TICKET_SECONDS):
+        return None
+    if row.share < 1 and not is_invited(row, client, now, rounds.pace.pause(row.task, now)):
+        return None
+    ticket = derive_ticket_id(row, client)
+    issued = rounds.tickets.ticket(row.run_id, row.round, ticket)
+    if issued is None:
+        if not _take_seat(rounds, opened, now):
+            return None
+        if row.privacy is not None:
+            rounds.tickets.check_in(row.task, client, lambda current: (current or known).charged(row.run_id, row.round))
+        fresh = TicketRow(client=client, kind=known.kind, given_at=now, is_evaluation=row.is_evaluation)
+        issued = rounds.tickets.change_ticket(row.run_id, row.round, ticket, lambda current: current or fresh)
+    return issued
+
+
+def _take_seat(rounds: Rounds, opened: Opened, now: float) -> bool:
+    """Take one of a round's seats. If it is full, look from time to time for tickets that no longer need theirs."""
+    row = opened.round
+    if not opened.has_seat and now >= opened.swept_at + compute_sweep_interval(row):
+        opened = rounds.tickets.sweep(opened, now, lambda tickets: count_free_seats(row, tickets, now))
+    return opened.has_seat and rounds.tickets.take_seat(opened)
+
+
+def ticket_of(
+    rounds: Rounds,
+    row: OpenRound,
+    client: str,
+    now: float,
+    features: frozenset[str],
+    last_update: CountedUpdate | None,
+    *,
+    names_features: bool,
+) -> Ticket:
+    """Return a ticket. Only a client that names its features knows the field `requires`."""
+    return Ticket(
+        **adapt_terms(row, features),
+        ticket=derive_ticket_id(row, client),
+        round_id=round_id(row),
+        client=client,
+        program=file_of(rounds.models, row.program),
+        spec=file_of(rounds.models, row.spec),
+        weights=file_of(rounds.runs, row.weights),
+        files=tuple(file_of(rounds.models, file) for file in row.files),
+        strategy=None if row.strategy is None else file_of(rounds.models, row.strategy),
+        last_update=last_update,
+        measuring=row.measuring if METRICS in features else None,
+        requires=list_required_features(row) if names_features else (),
+        deadline=datetime.fromtimestamp(row.deadline, UTC).isoformat(timespec="seconds"),
+        seconds=row.deadline - now,
+        heartbeat_seconds=limits.HEARTBEAT_SECONDS,
+    )
+
+
+def file_of(store: VersionStore, stored: StoredFile) -> TaskFile:
+    """Return a file with a URL for downloading it."""
+    url = store.presigned(stored.key, seconds=limits.DOWNLOAD_SECONDS)
+    return TaskFile(url=url, sha256=stored.sha256, size=stored.size)
+
+
+def _pause(
+    rounds: Rounds, group: str, seen: CheckIn, openings: tuple[Opened, ...], every: float | None, *, done: bool = False
+) -> int:
+    """Count the client, and return its pause in seconds. In a large fleet it doubles once the client has done its part of a round.
+
+    `every` is the interval between runs, if the device's owner has chosen one.
+    """
+    now, paced = seen.seen_at, rounds.pace.pause(group, seen.seen_at)
+    idle_for = min((now - opened.round.deadline for opened in openings), default=math.inf)
+    if idle_for < limits.LIVE_SECONDS:
+        least = limits.LIVE_PAUSE_SECONDS
+    elif every is not None:
+        least = math.ceil(every)
+    elif seen.kind == "browser" or idle_for < limits.AWAKE_SECONDS:
+        least = limits.IDLE_PAUSE_SECONDS
+    else:
+        least = math.ceil(rounds.pace.choose_idle_pause(group, limits.IDLE_PAUSE_SECONDS, now))
+    pause = max(least, 2 * paced if done and paced > limits.LIVE_PAUSE_SECONDS else paced)
+    # Bounded, so that no device can hold up runs by naming a long interval.
+    sleep = min(least, limits.MAX_SLEEP_SECONDS) if least > limits.IDLE_PAUSE_SECONDS else None
+    rounds.pace.count(group, seen.client, now, pause=pause, every=limits.LIVE_PAUSE_SECONDS, sleep=sleep)
+    return pause
+
+
+def _wrong(message: str) -> RequestRefused:
+    return RequestRefused(message, code="parameter_invalid")

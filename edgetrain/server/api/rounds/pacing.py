@@ -1,0 +1,81 @@
+"""Count the clients that poll a function, and return their pauses. Most requests use only the function's copy of the sample."""
+
+import math
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import Poller
+from edgetrain.contracts.schedules import Appointment
+from edgetrain.federated.fleet.pace import UNPACED, UNPACED_SAMPLING, Census, draw_of
+from edgetrain.federated.fleet.sleep import compute_idle_pause, shorten_for_appointments
+from edgetrain.server.api.http import Request, read_number
+from edgetrain.server.state.fleet.pollers import Pollers
+
+#: The copy is read again after this time. A large sample is kept longer, so that a function reads this many rows a second on average.
+FRESH_SECONDS, ROWS_A_SECOND = 5, 20
+#: It is also read again after the function has added this fraction of its rows, and at least this number: the fleet may be growing.
+GROWTH: Final = 0.1
+MIN_GROWTH: Final = 10
+#: The appointments of schedules are read again after this time.
+APPOINTMENTS_FRESH_SECONDS: Final = 60
+
+
+def read_poll_seconds(request: Request) -> float | None:
+    """Return the polling interval that a device names, if it does. Raises `RequestRefused` if that is invalid."""
+    return read_number(request, "X-Poll-Seconds", 1, limits.DEVICE_LONGEST_POLL_SECONDS)
+
+
+class Pace:
+    """The pace as one process sees it. Each method raises `TransientError` if a retry may succeed."""
+
+    def __init__(self, pollers: Pollers, idle_seconds: int | None = None) -> None:
+        """`idle_seconds` is the pause of idle devices, if the deployment fixes it."""
+        self._pollers, self._census = pollers, Census()
+        self._fresh_until, self._writes_left = -math.inf, 0.0
+        self._idle_seconds = idle_seconds
+        self._appointments, self._appointments_until = list[Appointment](), -math.inf
+
+    def count_clients(self, now: float) -> float:
+        """Estimate the number of clients that poll."""
+        return self._current(now).count_clients()
+
+    def choose_idle_pause(self, task: str, usual: float, now: float) -> float:
+        """Return the seconds that an idle device of this task may sleep: at least its `usual` interval."""
+        pause = self._idle_seconds or compute_idle_pause(self.count_clients(now))
+        if pause <= usual:
+            return usual
+        if now >= self._appointments_until:
+            self._appointments = self._pollers.list_appointments()
+            self._appointments_until = now + APPOINTMENTS_FRESH_SECONDS
+        return max(usual, shorten_for_appointments(pause, (one for one in self._appointments if one.task == task), now))
+
+    def pause(self, group: str, now: float) -> int:
+        """Return the shortest pause in seconds between two requests of a client in this group."""
+        return self._current(now).pause(group)
+
+    def count(
+        self, group: str, client: str, now: float, *, pause: float, every: float, sleep: int | None = None
+    ) -> None:
+        """Count a client that will ask again after `pause` seconds, and would ask after `every` seconds in a small fleet."""
+        due = now + pause * (1 + limits.DEVICE_JITTER)
+        self._store(self._current(now).row_for(group, client, every, due, sleep))
+
+    def count_unpaced(self, caller: str, now: float) -> None:
+        """Count a request whose caller follows no `Retry-After`."""
+        request = f"{caller}@{now}"
+        if draw_of(UNPACED, request) < UNPACED_SAMPLING:
+            self._store(self._current(now).unpaced_row(request, now))
+
+    def _current(self, now: float) -> Census:
+        if now >= self._fresh_until or self._writes_left <= 0:
+            rows = self._pollers.current(now)
+            self._census = Census(rows)
+            self._fresh_until = now + max(FRESH_SECONDS, len(rows) / ROWS_A_SECOND)
+            self._writes_left = max(MIN_GROWTH, GROWTH * len(rows))
+        return self._census
+
+    def _store(self, row: Poller | None) -> None:
+        if row is not None:
+            self._pollers.add(row)
+            self._census.add(row)
+            self._writes_left -= 1

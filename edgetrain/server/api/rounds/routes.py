@@ -1,0 +1,137 @@
+"""Routes for browsers that train in rounds."""
+
+from typing import Final
+
+from edgetrain import contracts, keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.server.api import queries
+from edgetrain.server.api.routes.base import (
+    CLIENTS_WORK,
+    CONTRIBUTORS,
+    MODELS,
+    OF_TASK,
+    PACES,
+    PART_BYTES,
+    RUNS,
+    SPENDS,
+    STATE_TABLE,
+    STORED,
+    UPDATE,
+    ApiRoute,
+    Function,
+    Reply,
+    receives_updates,
+)
+
+TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
+
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListTasks": ApiRoute(
+        "GET /tasks",
+        "rounds",
+        "Tasks that clients can train",
+        {200: Reply("Tasks that have a training program", contracts.JoinableTasks)},
+        STORED,
+        scopes=CONTRIBUTORS,
+        function=Function(
+            variables=(MODELS,),
+            access=Access(models=Objects(reads=(patterns.PROGRAMS,))),
+        ),
+    ),
+    "GetNextTask": ApiRoute(
+        "GET /tasks/next",
+        "rounds",
+        "Work for one client in one round",
+        {
+            200: Reply("A ticket with everything that training needs", contracts.Ticket),
+            204: Reply(
+                "There is no work at the moment",
+                headers={
+                    "Retry-After": "Seconds until the next request",
+                    "X-Waits-For": "The reason for no work: `power`, `network` or `idle`; `upgrade` if the client lacks a feature; "
+                    "`code` if it has not allowed the round's code; `trainer` for a browser, if the task has its own Python code; "
+                    "`learner` for a browser, if the task has a learner; `program` if the task has no training program",
+                },
+            ),
+        },
+        ("client_set_aside", "too_many_browsers", *OF_TASK),
+        "A client keeps the same ticket until it has used it. If there is no work, the response says when to ask again.",
+        CONTRIBUTORS,
+        query=queries.BrowserWorkQuery,
+        # Its role must be allowed to read the objects of the URLs that it signs.
+        function=Function(
+            name="GetNextTask",
+            variables=(MODELS, RUNS, STATE_TABLE, "IDLE_POLL_SECONDS"),
+            is_traced=False,
+            access=Access(
+                models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES)),
+                runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
+                state_table=(
+                    Rows(actions=("Query", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
+                    Rows(actions=("GetItem", "PutItem"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                    Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_person("*"),)),
+                    *PACES,
+                ),
+            ),
+            rate=limits.CONTRIBUTION_RATE,
+            burst=limits.CONTRIBUTION_BURST,
+            answers_rounds=True,
+        ),
+    ),
+    "AddHeartbeat": ApiRoute(
+        "POST /rounds/{id}/heartbeat",
+        "rounds",
+        "Report that a client is still training",
+        {200: Reply("The round is waiting for the update", contracts.HeartbeatReply)},
+        TICKET,
+        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains. Soon after one stays out, another client gets its seat.",
+        CONTRIBUTORS,
+        body=contracts.Heartbeat,
+        records=CLIENTS_WORK,
+        function=Function(
+            name="AddHeartbeat",
+            variables=(MODELS, RUNS, STATE_TABLE),
+            access=Access(
+                state_table=(
+                    Rows(actions=("GetItem", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS, patterns.TICKETS)),
+                )
+            ),
+            rate=limits.CONTRIBUTION_RATE,
+            burst=limits.CONTRIBUTION_BURST,
+            answers_rounds=True,
+        ),
+    ),
+    "AddUpdate": ApiRoute(
+        "POST /rounds/{id}/updates",
+        "rounds",
+        "Send an update",
+        {200: Reply("The update is accepted, or has to be uploaded", contracts.UpdateReply)},
+        (*TICKET, *UPDATE),
+        "Send the same request twice: the first response has a URL for uploading the update with `PUT`. The second "
+        "response, after the upload, has `counted`. It is safe to repeat a request after a lost response.",
+        CONTRIBUTORS,
+        body=contracts.UpdateOffer,
+        headers=PART_BYTES,
+        records=CLIENTS_WORK,
+        function=Function(
+            name="AddUpdate",
+            seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+            variables=(MODELS, RUNS, STATE_TABLE),
+            access=Access(
+                models=Objects(reads=(patterns.PROGRAMS,)),
+                runs=receives_updates(patterns.TALLIES),
+                state_table=(
+                    Rows(actions=("GetItem", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
+                    Rows(actions=("GetItem", "PutItem"), partitions=(patterns.TICKETS,)),
+                    SPENDS,
+                ),
+            ),
+            rate=limits.CONTRIBUTION_RATE,
+            burst=limits.CONTRIBUTION_BURST,
+            answers_rounds=True,
+        ),
+    ),
+}

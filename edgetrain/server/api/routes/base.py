@@ -1,0 +1,172 @@
+"""The declaration of a route and its function, and the errors and grants that several have in common."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal
+
+from edgetrain import keys, limits
+from edgetrain.common import key_patterns
+from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
+from edgetrain.common.layer_names import Extra
+from edgetrain.contracts import Contract
+from edgetrain.server.api.refusals import UPDATES, code_of_update
+
+#: One whole vCPU: an image is decoded, scaled and encoded again while the caller waits.
+DETECT_MB: Final = limits.LAMBDA_VCPU_MB
+SMALL_MB: Final = 512
+
+# Variables that name stores. A name grants nothing.
+DATA, RUNS, MODELS, STATE_TABLE = "DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE"
+MACHINE: Final = "STATE_MACHINE_ARN"
+
+#: Functions that accept changes record the token: `edgetrain.server.api.callers`.
+SPENDS: Final = Rows(actions=("PutItem",), partitions=(keys.dynamo_spent("*"),))
+#: Functions that create, use or cancel codes: `edgetrain.server.state.fleet.codes`. These rows do not let anybody enrol.
+CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_NEWEST_CODES,))
+#: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route. `serve_route` then records its calls.
+RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(keys.DYNAMO_CHANGES,))
+#: Functions that clients poll count them: `edgetrain.server.api.rounds.pacing`.
+PACES: Final = (
+    Rows(actions=("PutItem", "Query"), partitions=(keys.DYNAMO_POLLERS,)),
+    Rows(actions=("Query",), partitions=(keys.DYNAMO_APPOINTMENTS,)),
+)
+PART_BYTES: Final = {
+    "X-Part-Bytes": f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"
+}
+
+
+def receives_updates(*also: str) -> Objects:
+    """Return the grants in RunsBucket of a function that receives updates, whole or in parts, and `also` these objects."""
+    parts = (key_patterns.UPDATE_PARTS,)
+    sent = (key_patterns.UPDATES, *parts, *also)
+    return Objects(
+        reads=sent, reads_versions=(key_patterns.UPDATES,), writes=sent, lists_versions=parts, deletes_versions=parts
+    )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Function:
+    """The Lambda function that serves a route, with its grants and its rate limit."""
+
+    #: Its name, if several routes that need the same grants share it. By default it has its route's name.
+    name: str | None = None
+    access: Access = field(default_factory=Access)
+    #: Names in its environment (`stacks.routes.functions` has the values).
+    variables: tuple[str, ...] = ()
+    extras: tuple[Extra, ...] = ()
+    rate: int = limits.API_RATE
+    burst: int = limits.API_BURST
+    memory_mb: int = SMALL_MB
+    #: If this is longer than API Gateway waits, the caller has to ask again for the result.
+    seconds: int = limits.API_FUNCTION_SECONDS
+    endpoints: Literal["invokes"] | None = None
+    #: Its actions on the executions of a state `machine`.
+    executions: tuple[ExecutionAction, ...] = ()
+    machine: Literal["FederatedTraining", "Promotion", "CentralTraining"] = "FederatedTraining"
+    answers_rounds: bool = False
+    #: Its actions with the publisher's key.
+    publisher: tuple[Literal["GetPublicKey", "Sign"], ...] = ()
+    asks_keeper: bool = False
+    reads_quota: bool = False
+    wakes_sites: bool = False
+    #: False if idle devices call it.
+    is_traced: bool = True
+
+
+class Examples(dict[str, Any]):
+    """Several examples of a body, by name. The Postman collection sends the first one."""
+
+
+@dataclass(frozen=True)
+class Reply:
+    """A successful response: its meaning, the type of its JSON body, and its headers with their meanings."""
+
+    about: str
+    body: Any = None
+    headers: Mapping[str, str] = field(default_factory=dict)
+    example: Any = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Records:
+    """The fields that are recorded for each call of a route. The caller, the time and the path parameters are always recorded.
+
+    They belong to the route's `body` and `reply`; never name one with a secret. A route with a reason `why_not` is not recorded.
+    """
+
+    body: tuple[str, ...] = ()
+    reply: tuple[str, ...] = ()
+    why_not: str | None = None
+    #: For a `GET` that hands out something.
+    is_wanted: bool = False
+
+
+CHANGES_NOTHING: Final = Records(why_not="it only computes an answer")
+CLIENTS_WORK: Final = Records(why_not="it is a client's regular work, which has its own rows")
+#: docs/central.md#feedback promises that.
+NAMELESS: Final = Records(why_not="feedback is stored without its sender's name, and only its review has an effect")
+
+
+@dataclass(frozen=True)
+class ApiRoute:
+    """A route. `key` is its method and path, and `errors` are its codes in `edgetrain.server.api.refusals`.
+
+    A person's token needs one of the `scopes`. Without any, the route is only for devices (`for_devices`), or public. `files` are the
+    media types that it accepts in addition to a JSON `body`.
+    """
+
+    key: str
+    tag: str
+    summary: str
+    replies: Mapping[int, Reply]
+    errors: tuple[str, ...] = ()
+    about: str = ""
+    scopes: tuple[str, ...] = ("detect", "admin")
+    for_devices: bool = False
+    query: type[Contract] | None = None
+    body: Any = None
+    example: Any = None
+    files: tuple[str, ...] = ()
+    #: Optional headers of the request, with their descriptions.
+    headers: Mapping[str, str] = field(default_factory=dict)
+    records: Records = field(default_factory=Records)
+    function: Function = field(kw_only=True)
+
+    @property
+    def is_recorded(self) -> bool:
+        """Return whether its calls go into the record of changes. All but `GET` do, unless they have a reason not to."""
+        return self.records.is_wanted or (not self.key.startswith("GET ") and self.records.why_not is None)
+
+
+CONTRIBUTORS: Final = ("contribute", "admin")
+
+STORED: Final = ("storage_unavailable",)
+OF_TASK: Final = ("task_not_found", *STORED)
+OF_ENDPOINT: Final = ("endpoint_busy", "endpoint_failed", "endpoint_unavailable", "too_slow")
+OBJECTS: Final = ("objects_invalid", "class_invalid", "box_invalid")
+IMAGE: Final = (
+    "file_missing",
+    "file_invalid",
+    "picture_empty",
+    "picture_damaged",
+    "picture_too_large",
+    "picture_dimensions",
+    "picture_type",
+)
+FEEDBACK: Final = (*IMAGE, *OBJECTS, "version_invalid", "version_not_found", "file_not_found", *OF_TASK)
+UPDATE: Final = ("ticket_used", "update_too_large", *(code_of_update(error.__name__) for error in UPDATES))
+#: Errors about a device's token in a request that changes something.
+CHANGING: Final = ("token_for_reading", "token_used")
+
+
+def with_etag(
+    about: str,
+    body: type[Contract],
+    etag: str,
+    unchanged: str,
+    more: Mapping[str, str] | None = None,
+    example: Any = None,
+) -> dict[int, Reply]:
+    """Return the replies of a route that answers conditional requests. Both have the headers `more`."""
+    headers = {"ETag": etag, **(more or {})}
+    return {200: Reply(about, body, headers, example), 304: Reply(unchanged, headers=headers)}

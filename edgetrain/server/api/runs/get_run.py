@@ -1,0 +1,31 @@
+"""`GET /runs/{run}`: return a run with its rounds."""
+
+from edgetrain import limits
+from edgetrain.server.api.callers import is_admin
+from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
+from edgetrain.server.api.queries import RunQuery
+from edgetrain.server.api.runs.messages import WatchedRun
+from edgetrain.server.api.runs.status import Runs, measured_rounds
+from edgetrain.server.api.runs.watched_rounds import WatchedRounds
+
+
+def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
+    """Return the finished rounds after the round `after`, and the round in progress.
+
+    Raises:
+        RequestRefused: there is no such run, or the parameter is wrong.
+    """
+    after = read_query(request, RunQuery).after or 0
+    state = runs.state(request.path["run"])
+    row, done, admin = state.row, measured_rounds(state.row), is_admin(request)
+    finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1))
+    last = after + len(finished)
+    entry = rounds.described(runs.entry(state, admin=admin), done, admin=admin)
+    reply = WatchedRun(
+        run=entry.model_copy(update={"has_diverged": admin and rounds.has_diverged(state)}),
+        rounds=tuple(round_ for round_ in finished if round_ is not None),
+        after=last,
+        more=last < done,
+        live=rounds.live(row, admin=admin) if state.status == "RUNNING" else None,
+    )
+    return Response(200, reply, {"Cache-Control": NO_STORE})

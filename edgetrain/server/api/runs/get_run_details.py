@@ -1,0 +1,115 @@
+"""`GET /runs/{run}/details`: return a run's settings, its cost, and a link to its report."""
+
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import lru_cache, partial
+from itertools import takewhile
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
+from edgetrain.contracts.evaluations import Evaluation
+from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.errors import RequestRefused
+from edgetrain.models.evaluation.verdicts import name_best_round, verdict_on
+from edgetrain.server.api.callers import is_admin
+from edgetrain.server.api.http import Request, Response, fresh, parameters, shown
+from edgetrain.server.api.ports import Uploads
+from edgetrain.server.api.runs.messages import ReportLink, RunCost, RunDetails
+from edgetrain.server.api.runs.report_links import link_to
+from edgetrain.server.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
+from edgetrain.server.history.facts import CountedRound
+from edgetrain.server.history.reading import Stores, read_evaluation, read_quality, read_round
+from edgetrain.server.history.redaction import redact_round
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.costs import lines_of
+from edgetrain.server.state.run_history import find_row, first_row
+from edgetrain.storage.base import find_record, read_record
+
+#: Number of runs whose rounds a warm function remembers.
+REMEMBERED: Final = 16
+
+
+class RunCosts:
+    """The costs of runs. Finished rounds never change, so each is read once, and a long run over several requests."""
+
+    def __init__(self, stores: Stores, clock: Callable[[], float] = time.time) -> None:
+        self._stores, self._clock = stores, clock
+        self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
+
+    def of(self, run: RunRecord, done: int, model_bytes: int) -> RunCost:
+        """Return the cost of a run's first `done` rounds as in its report, or of as many as there was time to read."""
+        counted, began = self._counted(run.run_id, run.created_at), self._clock()
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            while len(counted) < done and self._clock() - began < READING_SECONDS:
+                numbers = range(len(counted) + 1, min(len(counted) + AT_ONCE, done) + 1)
+                read = list(pool.map(partial(read_round, self._stores, run), numbers))
+                counted += (redact_round(run, round_) for round_ in filter(None, takewhile(bool, read)))
+                if None in read:  # its records were deleted
+                    break
+        dollars = sum(line.dollars for line in lines_of(counted, run.input, model_bytes))
+        return RunCost(dollars=round(dollars, 6), rounds=len(counted), prices_of=prices.DATE)
+
+
+def get_run_details(
+    stores: Stores, reports: Uploads, costs: RunCosts, now: Callable[[], float], request: Request
+) -> Response:
+    """Return the details. The cost of a private run depends on who was drawn, so only the readers of its report get it.
+
+    Raises:
+        RequestRefused: there is no such run, or it has no record yet.
+    """
+    parameters(request)
+    run_id, admin = request.path["run"], is_admin(request)
+    run = find_record(stores.runs, keys.run_record(run_id), RunRecord) if keys.is_id(run_id) else None
+    if run is None:
+        raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
+    row = find_row(stores.state_table, run_id) or first_row(run)  # StartRun writes the row after the record
+    spec = read_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    given = run.input.model_copy(update={"rounds": row.rounds})
+    evaluation = read_evaluation(stores.runs, run, spec)
+    model_bytes = spec.exchanged(run.client).model_bytes
+    return fresh(
+        RunDetails(
+            run_id=run_id,
+            task=run.task,
+            title=spec.title,
+            input=given.model_dump(mode="json", exclude={"cohorts"} if admin else {"cohorts", "sites"}),
+            client=run.client,
+            trainer_settings=spec.select_trainer_settings(run.client),
+            site_count=len(given.sites),
+            cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
+            report=_link(reports, row, now()) if admin else None,
+            verdict=_verdict(stores, row, is_admin=admin)
+            if evaluation is None
+            else _hide_sites(evaluation, is_admin=admin),
+        )
+    )
+
+
+def _verdict(stores: Stores, row: RunRow, *, is_admin: bool) -> Verdict | None:
+    """Return the verdict of the run's version. Administrators also get its results by client and single answers."""
+    if row.model_version is None:
+        return None
+    key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
+    manifest = read_record(stores.models, key, Manifest)
+    whole = read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
+    verdict = verdict_on(manifest, None if whole is None else whole.quality)
+    if verdict is None or manifest.lineage.get("keep") != "best":
+        return verdict
+    return verdict.model_copy(update={"remarks": (name_best_round(manifest.lineage["round"], row.rounds_done),)})
+
+
+def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
+    """Return the verdict of a run without rounds. Only administrators get single answers and the names of clients."""
+    remarks = (*evaluation.verdict.remarks, *(f"{note}." for note in evaluation.notes))
+    verdict = evaluation.verdict if is_admin else drop_examples(evaluation.verdict)
+    return verdict.model_copy(update={"remarks": remarks if is_admin else ()})
+
+
+def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:
+    """Return the report that the run's latest execution wrote at its end, if it has."""
+    key = keys.run_report(row.run_id, keys.run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
+    return None if reports.find(key) is None else link_to(reports, key, now)

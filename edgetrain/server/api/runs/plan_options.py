@@ -1,0 +1,116 @@
+"""`GET /plans/options`: what an administrator can choose for a new run, and its defaults."""
+
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    STRATEGY_DEFAULTS,
+    ClientOverrides,
+    DataIndex,
+    RunInput,
+    RunRecord,
+    SiteRow,
+    TaskSpec,
+)
+from edgetrain.contracts.trainers import settings_read
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.privacy.budgets import compute_spent_epsilon
+from edgetrain.server.api.callers import check_admin, check_operator
+from edgetrain.server.api.http import Request, Response, fresh, read_query, shown
+from edgetrain.server.api.queries import OptionsQuery
+from edgetrain.server.api.runs.plan_messages import OwnSetting, PlanOptions, StartableTask, TaskBudget, TaskDefaults
+from edgetrain.server.api.runs.task_data import describe_task_data
+from edgetrain.server.history.reading import Stores
+from edgetrain.server.reports.reproduce import flat, nested, stated_fields
+from edgetrain.server.state.current_task import find_current_spec, find_index
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.privacy_budgets import charged_devices
+from edgetrain.server.state.run_history import find_row, first_row
+from edgetrain.server.state.trained_tasks import trained_tasks
+from edgetrain.server.validation.client_settings import merged_settings
+from edgetrain.storage.base import find_record
+
+
+def get_plan_options(stores: Stores, sites: SiteStore, request: Request) -> Response:
+    """Return the tasks that can be trained, the built-in strategies, with `like` the settings of a run, and with `data` a data set.
+
+    Raises:
+        RequestRefused: the caller is not an administrator or for `data` an operator, a parameter is wrong, or there is no such run.
+    """
+    check_admin(request)
+    query = read_query(request, OptionsQuery)
+    if query.data is not None:
+        check_operator(request, "fleet")
+    elif query.next is not None:
+        raise RequestRefused("next is given without data: expected both, or neither", code="parameter_invalid")
+    joined = [row for row in sites.sites() if row.left_at is None and row.suspended_at is None]
+    specs = {task: spec for task in trained_tasks(stores.models) if (spec := find_current_spec(stores.models, task))}
+    return fresh(
+        PlanOptions(
+            tasks=tuple(_task(stores, task, spec, joined) for task, spec in specs.items()),
+            strategies=tuple(STRATEGY_DEFAULTS),
+            like=None if query.like is None else _input_like(stores, query.like, specs),
+            data=None if query.data is None else describe_task_data(stores, query.data, query.next),
+        )
+    )
+
+
+def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow]) -> StartableTask:
+    index, budget, limit = find_index(stores.data, task), stores.state_table.privacy_budget(task), None
+    if budget.epsilon is not None:
+        spent = compute_spent_epsilon(budget, charged_devices(stores.tickets, budget))
+        limit = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
+    return StartableTask(
+        task=task,
+        title=spec.title,
+        clients=0 if index is None else len(index.clients),
+        has_trainer=spec.trainer is not None,
+        has_learner=spec.learner is not None,
+        budget=limit,
+        sites=tuple(row.name for row in sites if task in row.tasks),
+        defaults=_defaults(spec),
+        tunable=tuple(
+            OwnSetting(name=name, allowed=tunable.words, default=str((spec.client.tunable or {})[name]))
+            for name, tunable in ({} if spec.trainer is None else spec.trainer.tunable).items()
+        ),
+    )
+
+
+def _defaults(spec: TaskSpec) -> TaskDefaults:
+    given, client = RunInput(task=spec.task), spec.client
+    own = given.defaults_for(spec, DataIndex.without_data(spec.task))
+    usual = given.fitted_to(None, own)
+    is_one_step = client.full_batch or spec.has_fedsgd
+    values = {
+        "learning_rate": None if spec.has_fedsgd else client.learning_rate,
+        "epochs": None if is_one_step or client.steps is not None else client.epochs,
+        "batch_size": None if is_one_step else client.batch_size,
+    }
+    taken = values.keys() if spec.trainer is None else settings_read(spec.trainer.takes)
+    return TaskDefaults(
+        rounds=usual.rounds,
+        clients_per_round=None if own is None else (own.fedsgd or own).clients_per_round,
+        seed=usual.seed,
+        client={name: value for name, value in values.items() if name in taken and spec.learner is None},
+    )
+
+
+def _input_like(stores: Stores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
+    """Return an input with a run's settings. It also states those that came from the task, if the task has changed them since."""
+    run = find_record(stores.runs, keys.run_record(run_id), RunRecord)
+    if run is None:
+        raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
+    row = find_row(stores.state_table, run_id) or first_row(run)
+    fields = stated_fields(run.input.model_copy(update={"rounds": row.rounds, "run_id": None}), names_strategy=True)
+    earlier = find_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    if earlier is not None and run.task in specs:
+        then, now = (merged_settings(run.input, spec.client) for spec in (earlier, specs[run.task]))
+        changed = {
+            name: value
+            for name in ClientOverrides.model_fields
+            if (value := getattr(then, name)) is not None and value != getattr(now, name)
+        }
+        if then.steps is None and now.steps is not None:
+            changed["epochs"] = then.epochs
+        fields |= flat(ClientOverrides(**changed).model_dump(mode="json", exclude_none=True), "client.")
+    return nested(fields)

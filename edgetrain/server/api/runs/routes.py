@@ -1,0 +1,225 @@
+"""Routes for federated runs: plan, start, follow and stop them."""
+
+from typing import Any, Final
+
+from edgetrain import contracts, keys, limits
+from edgetrain.common import key_patterns as patterns
+from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.server.api import queries, samples
+from edgetrain.server.api.routes.base import (
+    CHANGES_NOTHING,
+    DATA,
+    MACHINE,
+    MODELS,
+    RUNS,
+    STATE_TABLE,
+    STORED,
+    ApiRoute,
+    Function,
+    Records,
+    Reply,
+)
+from edgetrain.server.api.runs import messages as run_messages
+from edgetrain.server.api.runs import plan_messages
+
+#: A person's token has the scope `detect`: the functions check whether the person is an administrator (edgetrain/server/api/callers.py).
+WATCHERS: Final = ("detect", "runs", "admin")
+
+#: The records of a round.
+RECORDS: Final = (patterns.COHORT, patterns.SEALED, patterns.CLOSED, patterns.EVALUATED, patterns.REPORTED)
+READS_RUN: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_RUNS,))
+LISTS_RUNS: Final = Rows(actions=("GetItem", "Query"), partitions=(keys.DYNAMO_RUNS,))
+
+# It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example, and writes nothing.
+# It knows whether there is a mask keeper, but may not ask it: the records have the seeds of masks.
+PLAN_RUN: Final = Function(
+    name="PlanRun",
+    access=Access(
+        data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
+        models=Objects(
+            reads=(
+                patterns.PROGRAMS,
+                patterns.STRATEGIES,
+                *patterns.BASE_VERSIONS,
+                patterns.DELETED_VERSIONS,
+                patterns.SERVED,
+                patterns.DETECTORS,
+                patterns.ONNX_SPECS,
+            )
+        ),
+        runs=Objects(reads=(patterns.RUN, *RECORDS)),
+        state_table=(
+            Rows(
+                actions=("GetItem",),
+                partitions=(
+                    keys.DYNAMO_RUNS,
+                    keys.DYNAMO_SITES,
+                    keys.DYNAMO_PRIVACY,
+                    keys.DYNAMO_ROLLOUTS,
+                    patterns.CHECK_INS,
+                ),
+            ),
+            Rows(
+                actions=("Query",),
+                partitions=(
+                    keys.DYNAMO_RUNS,
+                    keys.DYNAMO_SITES,
+                    keys.DYNAMO_DEVICES,
+                    keys.DYNAMO_POLLERS,
+                    patterns.CHECK_INS,
+                ),
+            ),
+        ),
+    ),
+    variables=(DATA, RUNS, MODELS, STATE_TABLE, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB", "MASK_KEEPER"),
+    extras=("runtime", "accounting"),
+    reads_quota=True,
+    executions=("DescribeExecution",),
+    # It measures a client's training, which has as much.
+    memory_mb=limits.LAMBDA_VCPU_MB,
+    rate=limits.PLAN_RATE,
+    burst=limits.PLAN_BURST,
+)
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListRuns": ApiRoute(
+        "GET /runs",
+        "runs",
+        "Federated runs with their status, searched and sorted",
+        {200: Reply("One page", run_messages.RunList)},
+        STORED,
+        scopes=WATCHERS,
+        query=queries.RunsQuery,
+        function=Function(
+            access=Access(
+                runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)), state_table=(LISTS_RUNS,)
+            ),
+            variables=(MACHINE, RUNS, STATE_TABLE),
+            executions=("DescribeExecution",),
+        ),
+    ),
+    "LaunchRun": ApiRoute(
+        "POST /runs",
+        "runs",
+        "Start a run, or resume a stopped one (administrators)",
+        {200: Reply("The run is running or already complete", run_messages.LaunchedRun)},
+        ("not_an_admin", "run_input_invalid", "run_input_differs", "run_not_found", *STORED),
+        scopes=WATCHERS,
+        body=contracts.RunInput | run_messages.ResumeRequest,
+        example=samples.RUN,
+        records=Records(body=("task", "run_id", "rounds", "sites"), reply=("run_id", "how")),
+        function=Function(
+            access=Access(
+                models=Objects(reads=(patterns.PROGRAM_POINTERS,), lists=(patterns.PROGRAMS,)),
+                runs=Objects(reads=(patterns.RUN,)),
+                state_table=(READS_RUN,),
+            ),
+            variables=(MACHINE, RUNS, MODELS, STATE_TABLE),
+            executions=("StartExecution", "DescribeExecution"),
+            rate=limits.RUN_RATE,
+            burst=limits.RUN_BURST,
+        ),
+    ),
+    "GetRun": ApiRoute(
+        "GET /runs/{run}",
+        "runs",
+        "A run with its rounds, including the current one",
+        {200: Reply("The run with its rounds", run_messages.WatchedRun)},
+        ("run_not_found", *STORED),
+        scopes=WATCHERS,
+        query=queries.RunQuery,
+        function=Function(
+            access=Access(
+                runs=Objects(reads=(patterns.RUN, *RECORDS)),
+                state_table=(
+                    Rows(actions=("GetItem",), partitions=(keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
+                    Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                ),
+            ),
+            variables=(MACHINE, RUNS, STATE_TABLE),
+            executions=("DescribeExecution",),
+        ),
+    ),
+    "StopRun": ApiRoute(
+        "POST /runs/{run}/stop",
+        "runs",
+        "Stop a run, which keeps its finished rounds (administrators)",
+        {200: Reply("The status of the run", run_messages.StoppedRun)},
+        ("not_an_admin", "run_not_found", *STORED),
+        scopes=WATCHERS,
+        function=Function(
+            access=Access(state_table=(READS_RUN,)),
+            variables=(MACHINE, STATE_TABLE),
+            executions=("DescribeExecution", "StopExecution"),
+        ),
+    ),
+    "GetRunDetails": ApiRoute(
+        "GET /runs/{run}/details",
+        "runs",
+        "A run's settings, cost and report",
+        {200: Reply("The details", run_messages.RunDetails)},
+        ("run_not_found", *STORED),
+        scopes=WATCHERS,
+        function=Function(
+            access=Access(
+                runs=Objects(reads=(patterns.RUN, *RECORDS, patterns.QUALITY, patterns.REPORTS)),
+                models=Objects(reads=(patterns.PROGRAM_SPECS, patterns.MANIFESTS), tells_missing=False),
+                state_table=(READS_RUN,),
+            ),
+            variables=(DATA, RUNS, MODELS, STATE_TABLE),
+        ),
+    ),
+    "WriteRunReport": ApiRoute(
+        "POST /runs/{run}/report",
+        "runs",
+        "Write a run's report as it stands, also if the run is running or stopped (administrators)",
+        {200: Reply("A link to the report", run_messages.ReportLink)},
+        ("not_an_admin", "run_not_found", "too_slow", *STORED),
+        scopes=WATCHERS,
+        # It reads what the state WriteReport reads, and cannot write the report of a run's end.
+        function=Function(
+            access=Access(
+                data=Objects(reads=(patterns.DATA_INDEX,)),
+                models=Objects(reads=(patterns.PROGRAM_SPECS,)),
+                runs=Objects(
+                    reads=(patterns.RUN, *RECORDS, patterns.QUALITY, patterns.INTERIM_REPORTS),
+                    writes=(patterns.INTERIM_REPORTS,),
+                ),
+                state_table=(
+                    READS_RUN,
+                    Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS,)),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                ),
+            ),
+            variables=(MACHINE, DATA, RUNS, MODELS, STATE_TABLE),
+            executions=("DescribeExecution",),
+            memory_mb=limits.LAMBDA_VCPU_MB,
+            rate=limits.OPERATOR_RATE,
+            burst=limits.OPERATOR_BURST,
+        ),
+    ),
+    "PlanRun": ApiRoute(
+        "POST /plans",
+        "runs",
+        "Check and estimate a run without starting it (administrators)",
+        {200: Reply("The estimate, or the reason why the run would be refused", plan_messages.RunPlan)},
+        ("not_an_admin", *STORED),
+        "The body is a run's input, as for `POST /runs`. Any other object gets a `refusal`.",
+        WATCHERS,
+        body=dict[str, Any],
+        example=samples.RUN,
+        records=CHANGES_NOTHING,
+        function=PLAN_RUN,
+    ),
+    "GetPlanOptions": ApiRoute(
+        "GET /plans/options",
+        "runs",
+        "Tasks, sites and strategies that a run can name (administrators), and a task's data (operators)",
+        {200: Reply("The options", plan_messages.PlanOptions)},
+        ("not_an_admin", "not_an_operator", "run_not_found", *STORED),
+        scopes=WATCHERS,
+        query=queries.OptionsQuery,
+        function=PLAN_RUN,
+    ),
+}

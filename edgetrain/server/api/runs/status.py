@@ -1,0 +1,148 @@
+"""Look up the status of runs and of their executions for the API."""
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.contracts import RunRow
+from edgetrain.contracts.executions import Status
+from edgetrain.errors import RequestRefused, RunNotFound
+from edgetrain.federated.privacy.site_names import anonymize_audience
+from edgetrain.server.api.http import shown
+from edgetrain.server.api.runs.messages import RunEntry
+from edgetrain.server.api.runs.reasons import reason_of
+from edgetrain.server.state.run_history import RunState, assume_execution, settled
+from edgetrain.server.state.starting import RunExecution, find_latest_execution, find_running_execution
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.executions import Execution, Executions
+
+#: Step Functions is asked at most once in this many seconds about the same execution, during and after it: it answers about ten
+#: such requests a second in all.
+RUNNING_SECONDS: Final = 5
+ENDED_SECONDS: Final = 600
+#: After this time a search by status answers with the runs that it has looked at so far.
+ASKING_SECONDS: Final = 5
+
+
+class KnownExecutions:
+    """Remembers what `describe` has returned, so that callers who poll do not exhaust the quota of Step Functions."""
+
+    def __init__(self, describe: Callable[[str], Execution | None], clock: Callable[[], float] = time.time) -> None:
+        self._describe, self._clock = describe, clock
+        #: ARN -> the execution, and the time until which this entry is valid.
+        self._known: dict[str, tuple[Execution | None, float]] = {}
+
+    def describe(self, arn: str) -> Execution | None:
+        """Return the state of an execution without its input, or None if it is no longer known."""
+        execution, until = self._known.get(arn, (None, 0.0))
+        now = self._clock()
+        if now >= until:
+            execution = self._describe(arn)
+            # One that is unknown at the first look may have just started.
+            running = arn not in self._known if execution is None else execution.status == "RUNNING"
+            # Its input can be long, and no caller here needs it.
+            execution = execution and replace(execution, input=None)
+            self._known[arn] = execution, now + (RUNNING_SECONDS if running else ENDED_SECONDS)
+        return execution
+
+
+class Runs:
+    """The runs of one deployment."""
+
+    def __init__(
+        self, state_table: StateTable, executions: Executions, *, clock: Callable[[], float] = time.time
+    ) -> None:
+        self._state_table, self._executions, self._clock = state_table, executions, clock
+        self._describe = KnownExecutions(executions.describe, clock).describe
+
+    def rows(self) -> list[RunRow]:
+        """Return all rows, newest first."""
+        return self._state_table.runs()
+
+    def settled(self, row: RunRow) -> RunState:
+        """Return the status of a row's run."""
+        return settled(self._state_table, self._describe, row, self._clock)
+
+    def statuses(self, rows: Sequence[RunRow]) -> dict[str, Status]:
+        """Return the status of many runs, without reading a row again. Runs for whose executions there is no time are left out."""
+        found, began = dict[str, Status](), self._clock()
+        for row in rows:
+            if row.status != "RUNNING":
+                found[row.run_id] = row.status
+            elif self._clock() - began < ASKING_SECONDS:
+                execution = self._describe(row.execution_arn) or assume_execution(row, began)
+                found[row.run_id] = execution.status
+        return found
+
+    def state(self, run_id: str, *, cached: bool = True) -> RunState:
+        """Return the status of a run. For a run without a row, which is being started or was refused, look at its execution.
+
+        A cached status may be `RUNNING_SECONDS` old.
+
+        Raises:
+            RequestRefused: there is no such run.
+        """
+        if keys.is_id(run_id):
+            try:
+                describe = self._describe if cached else self._executions.describe
+                return settled(self._state_table, describe, self._state_table.run(run_id), self._clock)
+            except RunNotFound:
+                if (latest := find_latest_execution(self._executions, run_id)) is not None:
+                    return _build_first_state(run_id, latest)
+        raise RequestRefused(f"there is no run {shown(run_id)}", code="run_not_found")
+
+    def stop(self, run_id: str) -> Status:
+        """Abort a run in progress and return its status.
+
+        Raises:
+            RequestRefused: there is no such run.
+        """
+        state = self.state(run_id, cached=False)
+        running = find_running_execution(self._executions, state)
+        if running is None:
+            return state.status
+        self._executions.stop(running, "stopped through the API")
+        return "ABORTED"
+
+    def entry(self, state: RunState, *, admin: bool) -> RunEntry:
+        """Return the public view of a run. Only administrators get the names of clients, which its error and its promotion may have."""
+        row, ended = state.row, state.status != "RUNNING"
+        execution = self._describe(row.execution_arn) if ended else None
+        failed = ended and state.status != "SUCCEEDED"
+        promotion = row.promotion
+        if promotion is not None and not admin:
+            promotion = promotion.model_copy(update={"audience": anonymize_audience(promotion.audience)})
+        return RunEntry(
+            run_id=row.run_id,
+            task=row.task,
+            status=state.status,
+            rounds_done=row.rounds_done,
+            rounds=row.rounds,
+            started_at=row.created_at,
+            stopped_at=None if execution is None else execution.stopped_at,
+            model_version=row.model_version,
+            promotion=promotion,
+            deleted_at=row.deleted_at,
+            error=((admin and state.cause) or reason_of(state.error)) if failed else None,
+        )
+
+
+def measured_rounds(row: RunRow) -> int:
+    """Return the number of a run's rounds that have their metrics. Sites and devices report those of a round in the next one."""
+    return row.rounds_done - (row.is_reported and row.rounds_done > 0 and row.status != "SUCCEEDED")
+
+
+def _build_first_state(run_id: str, latest: RunExecution) -> RunState:
+    """Return the state of a run that has no row, with the row that StartRun would write."""
+    execution, run_input = latest
+    row = RunRow(
+        run_id=run_id,
+        task=run_input.task,
+        status="RUNNING",
+        execution_arn=execution.arn,
+        created_at=execution.started_at,
+        rounds=run_input.rounds,
+    )
+    return RunState(row, execution.status, execution.error, execution.cause)

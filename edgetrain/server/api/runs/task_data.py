@@ -1,0 +1,89 @@
+"""Describe a task's imported data for operators. No example is read."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from statistics import median
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.common.at_once import map_at_once
+from edgetrain.contracts import DataIndex, RunRecord
+from edgetrain.server.api.http import page_after
+from edgetrain.server.api.runs.plan_messages import DataClient, DataCounts, TaskData
+from edgetrain.server.history.reading import Stores
+from edgetrain.server.state.current_task import find_index
+from edgetrain.storage.base import find_record
+
+RECORDS_AT_ONCE: Final = 10
+
+
+def describe_task_data(stores: Stores, task: str, after: str | None) -> TaskData | None:
+    """Return the task's current data with the page of clients that follows the client `after`; None if it has no import.
+
+    Raises:
+        RequestRefused: the data have no such client.
+    """
+    index = find_index(stores.data, task)
+    if index is None:
+        return None
+    stored = stores.data.find(keys.dataset_index(task, index.dataset_id))
+    seconds = None if stored is None else stored.stored_at
+    budget = stores.state_table.privacy_budget(task)
+    is_private = budget.epsilon is not None or bool(budget.runs or budget.statistics)
+    has_counts = index.is_counted and not is_private
+    if has_counts and index.examples_per_label and _has_run_with_example_privacy(stores, task):
+        # As in such a run's report: sizes are public, but counts by class would show an example's label.
+        index, is_private = index.model_copy(update={"examples_per_label": (), "labels_by_client": {}}), True
+    return TaskData(
+        stored_at=None if seconds is None else datetime.fromtimestamp(seconds, UTC).isoformat(),
+        is_changed=not index.source.keys().isdisjoint({"erased", "feedback", "held_out"}),
+        is_private=is_private,
+        counts=_count(index, after) if has_counts else None,
+    )
+
+
+def _has_run_with_example_privacy(stores: Stores, task: str) -> bool:
+    def protects_examples(run_id: str) -> bool:
+        record = find_record(stores.runs, keys.run_record(run_id), RunRecord)
+        return record is not None and record.input.example_privacy is not None
+
+    runs = [row.run_id for row in stores.state_table.runs() if row.task == task]
+    return any(map_at_once(protects_examples, runs, RECORDS_AT_ONCE))
+
+
+def _count(index: DataIndex, after: str | None) -> DataCounts:
+    training, test = ({one.client: one.num_examples for one in part} for part in (index.clients, index.client_tests))
+    largest_first = sorted(training | test, key=lambda name: (-training.get(name, 0), name))
+    page, following = page_after({name: name for name in largest_first}, after, limits.CLIENTS_PAGE)
+    labels, totals = () if index.encoding is None else index.encoding.labels, index.examples_per_label
+    order = sorted(range(min(len(labels), len(totals))), key=lambda at: -totals[at])[: limits.MAX_DESCRIBED_CLASSES]
+
+    def select(counts: Sequence[int]) -> tuple[int, ...]:
+        return tuple(counts[at] for at in order) if counts else ()
+
+    def describe(name: str) -> DataClient:
+        own = index.labels_by_client.get(name, ())
+        return DataClient(
+            client=name,
+            examples=training.get(name, 0),
+            test_examples=test.get(name, 0),
+            class_count=sum(map(bool, own)) if own else None,
+            by_class=select(own),
+        )
+
+    sizes = [*training.values()] or [0]
+    return DataCounts(
+        examples=sum(sizes),
+        test_examples=index.test_examples,
+        test_only_clients=len(test.keys() - training.keys()),
+        smallest=min(sizes),
+        median=median(sizes),
+        largest=max(sizes),
+        counts_objects=index.pictures is not None,
+        class_count=len(totals),
+        classes=tuple(labels[at] for at in order),
+        by_class=select(totals),
+        caveats=index.caveats,
+        clients=tuple(map(describe, page)),
+        next=following,
+    )

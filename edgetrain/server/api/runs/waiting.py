@@ -1,0 +1,35 @@
+"""For which devices or sites a round waits, and until when."""
+
+from edgetrain.contracts import RunRecord
+from edgetrain.server.api.http import utc
+from edgetrain.server.api.runs.messages import Waiting
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import TicketStore
+
+
+def waiting_of(run: RunRecord, number: int, tickets: TicketStore, sites: SiteStore, now: float) -> Waiting | None:
+    """Return what a round that is not sealed waits for, or None. For a private run, nothing depends on who has answered."""
+    if run.input.sites:
+        return _for_sites(run, number, sites, now)
+    opened = tickets.opened(run.task, run.run_id) if run.input.devices else None
+    if opened is None or opened.round.round != number or now >= opened.round.deadline:
+        return None
+    is_private = run.input.privacy is not None
+    if not is_private and not opened.waits(now):
+        return None
+    received = None if is_private else opened.received
+    return Waiting(kind="device", places=opened.round.goal, received=received, until=utc(opened.round.deadline))
+
+
+def _for_sites(run: RunRecord, number: int, sites: SiteStore, now: float) -> Waiting | None:
+    jobs = [job for job in sites.jobs_in(run.run_id, run.input.sites) if job.terms.round == number]
+    deadline = max((job.deadline for job in jobs), default=now)
+    if now >= deadline:
+        return None
+    places, until = len(run.input.sites), utc(deadline)
+    if run.input.privacy is not None:
+        return Waiting(kind="site", places=places, received=None, until=until)
+    ended = {job.outcome.site for job in jobs if job.outcome.has_ended}
+    missing = tuple(site for site in run.input.sites if site not in ended)
+    received = sum(job.outcome.failure is None for job in jobs)
+    return Waiting(kind="site", places=places, received=received, until=until, sites=missing) if missing else None

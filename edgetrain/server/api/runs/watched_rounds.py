@@ -1,0 +1,277 @@
+"""Read a run's rounds for the many callers that poll them. Finished rounds never change, so each is read once and cached."""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict
+from functools import lru_cache
+from typing import Final, TypeVar
+
+from edgetrain import keys
+from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.metrics import main_metric, means_words, noise_words
+from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.run_input import CAUSED_BY_DATA
+from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.federated.privacy.site_names import anonymize_reason
+from edgetrain.server.api.http import utc
+from edgetrain.server.api.runs.messages import (
+    Difference,
+    LiveRound,
+    RefusedUpdates,
+    ReportedMetrics,
+    RoundState,
+    RunEntry,
+    RunPrivacy,
+    RunResult,
+    ShownMetric,
+    Spread,
+    WatchedRound,
+)
+from edgetrain.server.api.runs.reasons import reason_of
+from edgetrain.server.api.runs.status import measured_rounds
+from edgetrain.server.api.runs.waiting import waiting_of
+from edgetrain.server.history.public import RECORDS, PublicHistory
+from edgetrain.server.history.redaction import redact_cause
+from edgetrain.server.reports.differences import differences
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import TicketStore
+from edgetrain.server.state.run_history import RunState
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, find_record
+
+Key = TypeVar("Key", bound=Hashable)
+Value = TypeVar("Value")
+
+#: Cache sizes of a warm function: finished rounds, and states of rounds in progress.
+FINISHED: Final = 4_096
+LIVE: Final = 64
+#: Number of records that are read concurrently. The record of a round with 10,000 clients has a few megabytes.
+AT_ONCE: Final = 4
+#: After this time the answer contains only the rounds read so far.
+READING_SECONDS: Final = 5
+#: Reading the state of a round reads a row for each client, so with more clients it is cached for more than a second.
+ROWS_A_SECOND: Final = 100
+
+
+class WatchedRounds:
+    """Rounds of all runs. Models and updates are not read."""
+
+    def __init__(
+        self,
+        records: ObjectStore,
+        state_table: StateTable,
+        tickets: TicketStore,
+        sites: SiteStore,
+        *,
+        clock: Callable[[], float] = time.time,
+    ) -> None:
+        self._records, self._tickets, self._sites, self._clock = records, tickets, sites, clock
+        self._history = PublicHistory(records, state_table, tickets)
+        self._finished = lru_cache(FINISHED)(self._read)
+        self._looked_at = lru_cache(LIVE)(self._look)
+        self._privacy = lru_cache(RECORDS)(self._read_privacy)
+        self._evaluation = lru_cache(FINISHED)(self._read_evaluation)
+        #: What was read for rows that lack it: the result by run and round, and the strategy by run.
+        self._results: dict[tuple[str, int], RowResult | None] = {}
+        self._strategies: dict[str, str] = {}
+
+    def described(self, entry: RunEntry, done: int, *, admin: bool) -> RunEntry:
+        """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
+        try:
+            record = self._history.record(entry.run_id)
+        except ObjectNotFound:
+            return entry
+        return entry.model_copy(
+            update={
+                "error": redact_cause(record, entry.error) if admin else entry.error,
+                "strategy": record.method,
+                "is_masked": record.input.secure_aggregation,
+                "has_peers": isinstance(record.masks, PeerMasks),
+                "privacy": self._privacy(entry.run_id, entry.rounds_done),
+                "result": self._result(entry.run_id, done) if entry.rounds else self._find_evaluation(entry),
+            }
+        )
+
+    def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
+        """Return the results of runs. If a row lacks its result, the round is read once; runs for which there is no time are left out."""
+        found, lacking = dict[str, RowResult | None](), list[tuple[str, int]]()
+        for row in rows:
+            done = measured_rounds(row)
+            if row.result is not None and (row.result.round == done or not row.rounds):
+                found[row.run_id] = row.result
+            elif done:
+                lacking.append((row.run_id, done))
+            else:
+                found[row.run_id] = None
+        read = self._in_time(self._results, lacking, lambda run: self._history.result(*run))
+        return found | {run_id: result for (run_id, _), result in read.items()}
+
+    def strategies(self, rows: Sequence[RunRow]) -> dict[str, str]:
+        """Return the strategies of runs. If a row lacks it, the record is read once; runs for which there is no time are left out."""
+        lacking = [row.run_id for row in rows if row.strategy is None]
+        read = self._in_time(self._strategies, lacking, self._strategy)
+        return {row.run_id: row.strategy for row in rows if row.strategy is not None} | read
+
+    def differences(self, run_ids: Iterable[str], *, admin: bool) -> tuple[Difference, ...]:
+        """Return the settings in which runs differ. Only administrators get the names of sites and clients."""
+        found = differences([self._history.record(run_id) for run_id in run_ids], names_clients=admin)
+        return tuple(Difference(setting=name, values=values) for name, values in found.items())
+
+    def finished(self, run_id: str, numbers: range) -> list[WatchedRound | None]:
+        """Return finished rounds by their numbers, at least the first ones; None for a round whose record was deleted."""
+        began, finished = self._clock(), list[WatchedRound | None]()
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            while len(finished) < len(numbers) and self._clock() - began < READING_SECONDS:
+                some = numbers[len(finished) : len(finished) + AT_ONCE]
+                finished += pool.map(lambda number: self._finished(run_id, number), some)
+        return finished
+
+    def live(self, row: RunRow, *, admin: bool) -> LiveRound | None:
+        """Return the round in progress of a run in progress; None between two rounds."""
+        number = row.rounds_done + 1
+        rows = self._history.rows_to_read(row.run_id, number)
+        if rows is None:
+            return None
+        # The moment is part of the cache key, so entries expire.
+        moment = int(self._clock() // (1 + rows / ROWS_A_SECOND))
+        live = self._looked_at(row.run_id, number, moment)
+        if admin or live is None or live.waiting is None:
+            return live
+        return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
+
+    def has_diverged(self, state: RunState) -> bool:
+        """Return whether a run has failed because the numbers of its model, or of its functions' updates, grew too large.
+
+        Devices and sites can send any numbers, so their updates are no evidence. A private round shows no refusals.
+        """
+        if state.error != QuorumNotReached.__name__:
+            return state.error == ModelDiverged.__name__
+        failed = self._history.in_progress(state.row.run_id, state.row.rounds_done + 1)
+        refused = () if failed is None else failed.refused
+        return any(one.error in CAUSED_BY_DATA and not is_remote(one.kind) for one in refused)
+
+    def _in_time(
+        self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
+    ) -> dict[Key, Value]:
+        """Add as many of the `wanted` values to `known` as there is time to read, and return those of them that it has."""
+        unread, began = [key for key in wanted if key not in known], self._clock()
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            while unread and self._clock() - began < READING_SECONDS:
+                some, unread = unread[:AT_ONCE], unread[AT_ONCE:]
+                known.update(zip(some, pool.map(read, some), strict=True))
+        return {key: known[key] for key in wanted if key in known}
+
+    def _strategy(self, run_id: str) -> str:
+        """Return a run's strategy, or nothing if its record was deleted."""
+        try:
+            return self._history.record(run_id).method
+        except ObjectNotFound:
+            return ""
+
+    def _result(self, run_id: str, done: int) -> RunResult | None:
+        last = self._finished(run_id, done) if done else None
+        value = None if last is None else last.metrics.get(last.shown.name)
+        return None if last is None or value is None else RunResult(shown=last.shown, value=value)
+
+    def _find_evaluation(self, entry: RunEntry) -> RunResult | None:
+        """Return the result of a run without rounds, once it has succeeded."""
+        return self._evaluation(entry.run_id) if entry.status == "SUCCEEDED" else None
+
+    def _read_evaluation(self, run_id: str) -> RunResult | None:
+        reported = find_record(self._records, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)
+        if reported is None:
+            return None
+        metrics = reported.metrics
+        shown = shown_of(metrics, reported.deviation, self._history.record(run_id).means_among(metrics))
+        return RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None
+
+    def _read(self, run_id: str, number: int) -> WatchedRound | None:
+        summary = self._history.evaluated(run_id, number)
+        if summary is None:
+            return None
+        fields, model = set(Spread.model_fields), summary.model_privacy
+        means = self._history.record(run_id).means_among(summary.metrics)
+        return WatchedRound(
+            round=number,
+            updates=dict(summary.updates),
+            refused=by_reason(summary.refused),
+            metrics=dict(summary.metrics),
+            train_metrics=dict(summary.train_metrics) or None,
+            client_means=means,
+            reported=self._reported(run_id, summary.reported if summary.has_reported_metrics else None),
+            shown=shown_of(summary.metrics, summary.metrics_deviation, means),
+            spread={metric: Spread(**spread.model_dump(include=fields)) for metric, spread in summary.spread.items()},
+            seconds=summary.seconds,
+            is_private=summary.is_private,
+            epsilon=summary.epsilon if model is None else getattr(model.loss, "epsilon", None),
+        )
+
+    def _reported(self, run_id: str, reported: ReportedRound | None) -> ReportedMetrics | None:
+        """Return who has measured a model, without their names."""
+        if reported is None:
+            return None
+        sites = self._history.record(run_id).input.sites
+        return ReportedMetrics(
+            kind="site" if sites else "device",
+            clients=len(reported.sites or reported.devices),
+            examples=reported.examples,
+            why=anonymize_reason(reported.why, sites),
+        )
+
+    def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:
+        state, run = self._state(run_id, number), self._history.record(run_id)
+        waiting = waiting_of(run, number, self._tickets, self._sites, self._clock()) if state == "training" else None
+        live = self._history.in_progress(run_id, number)
+        if live is None:
+            return None
+        return LiveRound(
+            round=number,
+            state=state,
+            started_at=utc(live.started_at),
+            clients=dict(live.clients),
+            updates=dict(live.updates),
+            refused=by_reason(live.refused),
+            is_private=live.is_private,
+            waiting=waiting,
+        )
+
+    def _read_privacy(self, run_id: str, done: int) -> RunPrivacy | None:
+        run = self._history.record(run_id)
+        if (examples := run.input.example_privacy) is not None:
+            epsilon = compute_run_example_epsilon(run, done) if done else None
+            return RunPrivacy(
+                unit="example",
+                epsilon=epsilon,
+                delta=examples.delta,
+                planned_epsilon=examples.epsilon,
+                is_declared=run.trainer is not None,
+            )
+        if (clients := run.input.privacy) is None:
+            return None
+        last = self._finished(run_id, done) if done else None
+        epsilon = None if last is None else last.epsilon
+        return RunPrivacy(unit="client", epsilon=epsilon, delta=clients.delta, planned_epsilon=clients.epsilon)
+
+    def _state(self, run_id: str, number: int) -> RoundState:
+        if self._records.find(keys.closed_round(run_id, number)) is not None:
+            return "testing"
+        return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
+
+
+def shown_of(metrics: Iterable[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
+    """Return the main metric. Its title names the `deviation` of its noise, and `means`."""
+    name = main_metric(metrics)
+    metric = metric_of(name)
+    return ShownMetric(
+        name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation) + means_words([name], means)}
+    )
+
+
+def by_reason(refusals: Iterable[Refusal]) -> tuple[RefusedUpdates, ...]:
+    """Count the refusals by reason, the most common first."""
+    counts = Counter(refusal.error for refusal in refusals).most_common()
+    return tuple(RefusedUpdates(reason=error, about=reason_of(error), count=count) for error, count in counts)

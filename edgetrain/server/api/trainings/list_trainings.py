@@ -1,0 +1,71 @@
+"""`GET /trainings`: list the central trainings in pages, newest first. Only administrators may."""
+
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
+
+from edgetrain import keys, limits
+from edgetrain.contracts import ScoredModel, TrainingRecord
+from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.server.api.callers import check_admin
+from edgetrain.server.api.http import Request, Response, fresh, page_after, read_query
+from edgetrain.server.api.queries import TrainingsQuery
+from edgetrain.server.api.runs.messages import RunResult
+from edgetrain.server.api.runs.status import KnownExecutions
+from edgetrain.server.api.runs.watched_rounds import AT_ONCE, shown_of
+from edgetrain.server.api.trainings.messages import TrainingEntry, TrainingList
+from edgetrain.server.state.central.trainings import find_deletion_time, settled_training, training_ids
+from edgetrain.storage.base import ObjectStore, find_record, read_record
+from edgetrain.storage.executions import Execution
+
+
+class Trainings:
+    """The central trainings of a deployment. Their records never change, so each is read once."""
+
+    def __init__(self, runs: ObjectStore, describe: Callable[[str], Execution | None]) -> None:
+        self._runs, self._record = runs, cache(self._read)
+        self._describe = KnownExecutions(describe).describe
+
+    def records(self, only: str | None) -> dict[str, TrainingRecord]:
+        """Return the records by id, newest first: all, or `only` one."""
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            found = list(pool.map(self._record, (one for one in training_ids(self._runs) if only in (None, one))))
+        return {one.training_id: one for one in sorted(found, key=lambda one: one.created_at, reverse=True)}
+
+    def entry(self, record: TrainingRecord, *, has_history: bool) -> TrainingEntry:
+        """Return a training with its score and its outcome, as far as it has them."""
+        status, outcome = settled_training(self._runs, self._describe, record)
+        scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
+        metrics, live = ({}, {}) if scored is None else (scored.metrics, scored.live_metrics or {})
+        shown = shown_of(metrics)
+        return TrainingEntry(
+            training_id=record.training_id,
+            task=record.task,
+            status=status,
+            started_at=record.created_at,
+            deleted_at=find_deletion_time(self._runs, record.training_id),
+            version=None if outcome is None else outcome.version,
+            why=None if outcome is None else outcome.why,
+            input=record.input.model_dump(mode="json", exclude={"training_id"}),
+            result=RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None,
+            live_value=live.get(shown.name),
+            verdict=None if scored is None else verdict_of(metrics, scored.quality, is_federated=False),
+            history=scored.history if scored is not None and has_history else (),
+        )
+
+    def _read(self, training_id: str) -> TrainingRecord:
+        return read_record(self._runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+
+
+def list_trainings(trainings: Trainings, request: Request) -> Response:
+    """Return one page, or with `id` one training and the metrics of its epochs.
+
+    Raises:
+        RequestRefused: the caller is not an administrator, or a parameter is wrong.
+    """
+    check_admin(request)
+    query = read_query(request, TrainingsQuery)
+    page, following = page_after(trainings.records(query.id), query.next, limits.RUNS_PAGE)
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        entries = tuple(pool.map(partial(trainings.entry, has_history=query.id is not None), page))
+    return fresh(TrainingList(trainings=entries, next=following))

@@ -1,0 +1,37 @@
+"""The API's responses about central trainings."""
+
+from typing import Any
+
+from pydantic import Field
+
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.base import optional
+from edgetrain.contracts.executions import TrainingStatus
+from edgetrain.contracts.quality import Verdict
+from edgetrain.server.api.runs.messages import RunResult
+
+
+class TrainingEntry(Contract):
+    """A central training."""
+
+    training_id: Identifier
+    task: Identifier
+    status: TrainingStatus = Field(
+        description="`ABORTED`: it was stopped. `UNFINISHED`: it has no outcome, and AWS no longer knows its execution."
+    )
+    started_at: str = Field(description="UTC, ISO 8601.")
+    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
+    version: int | None = Field(description="The published version.")
+    why: str | None = Field(description="Why it was promoted, was rejected or has failed.")
+    input: dict[str, Any] = Field(description="The input with its defaults.")
+    result: RunResult | None = Field(description="The main metric on the test set.")
+    live_value: float | None = Field(description="That of the version which was live, on the same examples.")
+    verdict: Verdict | None = Field(description="How good it is.")
+    history: tuple[dict[str, float], ...] = Field(description="The metrics of each epoch. Empty without `id`.")
+
+
+class TrainingList(Contract):
+    """Some central trainings, newest first. `next` is for the following page; null: this is the last page."""
+
+    trainings: tuple[TrainingEntry, ...]
+    next: Identifier | None

@@ -1,0 +1,73 @@
+"""RejectModel and FailTraining: record why a training ended without a new live version."""
+
+import time
+from datetime import UTC, datetime
+from typing import Any, Literal
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    FailTrainingRequest,
+    RejectModelRequest,
+    RunFailure,
+    TrainingOutcome,
+    TrainingRecord,
+    TrainingRequest,
+)
+from edgetrain.keys import run_id_from
+from edgetrain.server.rounds.shared import Clock, RoundStores
+from edgetrain.server.state.causes import failure_of
+from edgetrain.storage.base import find_record, write_record
+
+
+def training_id_of(execution_name: str, execution_input: Any) -> str:
+    """Return the id of the training that an execution with this input runs. The training may not exist."""
+    named = execution_input.get("training_id") if isinstance(execution_input, dict) else None
+    return str(named or run_id_from(execution_name))
+
+
+def end_training(
+    stores: RoundStores,
+    training_id: str,
+    status: Literal["PROMOTED", "REJECTED", "FAILED"],
+    why: str,
+    clock: Clock,
+    *,
+    version: int | None = None,
+    error: str | None = None,
+) -> TrainingOutcome:
+    """Record how the training ended. If a record exists, it is kept and returned."""
+    outcome = TrainingOutcome(
+        training_id=training_id,
+        status=status,
+        version=version,
+        why=why,
+        error=error,
+        ended_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
+    )
+    return write_record(stores.runs, keys.training_file(training_id, keys.OUTCOME_FILE), outcome)
+
+
+def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clock = time.time) -> TrainingRequest:
+    """Reject a version: it stays in the registry, and the live version stays live."""
+    was_promoted = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
+    end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
+    stores.measures.add("RejectModelRejected", reason="EndpointFailed" if was_promoted else "WorseThanLive")
+    return TrainingRequest(training_id=request.training_id)
+
+
+def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: Clock = time.time) -> RunFailure:
+    """Return the error and cause with which the execution ends.
+
+    If the execution's input names a training that belongs to another execution, that training's records are not changed.
+    """
+    failure = failure_of(request.error, request.cause)
+    training_id = training_id_of(request.execution_name, request.input)
+    if keys.is_id(training_id) and _is_its_own(stores, training_id, request.execution_arn):
+        end_training(stores, training_id, "FAILED", failure.cause, clock, error=failure.error)
+    stores.measures.add("FailTrainingFailed", reason=failure.error)
+    return failure
+
+
+def _is_its_own(stores: RoundStores, training_id: str, execution_arn: str) -> bool:
+    record = find_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+    return record is None or record.execution_arn == execution_arn

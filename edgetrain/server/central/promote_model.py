@@ -1,0 +1,74 @@
+"""PromoteModel: test a version at its endpoint, and make it the live one."""
+
+import time
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
+from edgetrain.contracts.quality import Verdict
+from edgetrain.errors import PromotionFailed
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.server.central.ending import end_training
+from edgetrain.server.rounds.shared import Clock, RoundStores
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints, no_endpoint
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.storage.base import find_record, read_record, write_record
+
+
+def promote_model(
+    stores: RoundStores,
+    promotions: Promotions,
+    endpoints: SageMakerEndpoints,
+    request: PromoteModelRequest,
+    *,
+    clock: Clock = time.time,
+) -> Promotion:
+    """Make the version live, or reject it if it fails its self-test.
+
+    The previous pointer is recorded first, so that a retry overwrites no later promotion. If the training has ended, the promotion is not
+    started again: another version may be live by now.
+
+    Raises:
+        PromotionFailed: another promotion is in progress.
+    """
+    manifest = read_record(stores.models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
+    began = write_record(
+        stores.runs,
+        keys.training_file(request.training_id, keys.PROMOTION_FILE),
+        Promotion(
+            training_id=request.training_id,
+            task=request.task,
+            version=request.version,
+            endpoint=endpoints.name_of(request.task),
+            before=promotions.standing(request.task),
+        ),
+    )
+    if (ended := _ended(stores, began)) is not None:
+        return ended
+    if endpoints.name_of(request.task) is None:
+        return began.model_copy(update={"state": "REJECTED", "why": str(no_endpoint(request.task))})
+    try:
+        promotions.test(endpoints, manifest)
+    except PromotionFailed as error:
+        return began.model_copy(update={"state": "REJECTED", "why": str(error)})
+    promotions.point(manifest, stores.models, began.before)
+    return _promoted(stores, began, clock, verdict_on(manifest))
+
+
+def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
+    """Return the promotion's final state if its training has ended, otherwise None."""
+    key = keys.training_file(promotion.training_id, keys.OUTCOME_FILE)
+    outcome = find_record(stores.runs, key, TrainingOutcome)
+    if outcome is None:
+        return None
+    if outcome.status == "PROMOTED":
+        return promotion.model_copy(update={"state": "PROMOTED"})
+    return promotion.model_copy(update={"state": "REJECTED", "why": outcome.why})
+
+
+def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock, verdict: Verdict | None) -> Promotion:
+    what = f"endpoint {promotion.endpoint} serves it"
+    if verdict is not None and verdict.is_poor:
+        what += f", although it is a poor {'detector' if verdict.assessment is None else 'model'}"
+    end_training(stores, promotion.training_id, "PROMOTED", what, clock, version=promotion.version)
+    stores.measures.add("PromoteModelPromoted")
+    return promotion.model_copy(update={"state": "PROMOTED"})

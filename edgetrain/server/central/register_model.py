@@ -1,0 +1,105 @@
+"""RegisterModel: add the trained model to the registry as a new version, whether it is good enough or not."""
+
+import hashlib
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    DataIndex,
+    FileEntry,
+    Manifest,
+    RegisteredModel,
+    ScoredModel,
+    TaskSpec,
+    TrainingRecord,
+    TrainingRequest,
+)
+from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.quality import lineage_of
+from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
+from edgetrain.models.evaluation.comparison import Decision
+from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
+from edgetrain.server.central.trained import read_training, unpacked
+from edgetrain.server.rounds.shared import Clock, RoundStores
+from edgetrain.storage.base import parse_record, read_record, write_record
+
+
+def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Clock = time.time) -> RegisteredModel:
+    """Store the files under the next version number. The manifest is written last: a version exists once it has one.
+
+    Raises:
+        InvalidRunInput: the data have a privacy budget by now.
+    """
+    training = read_training(stores, request.training_id)
+    scored = read_record(stores.runs, keys.training_file(training.training_id, keys.SCORED_FILE), ScoredModel)
+    refuse_without_privacy(stores.state_table.privacy_budget(training.task), INSTEAD_OF_CENTRAL)
+    version = stores.state_table.claim_version(training.task, training.training_id)
+    with unpacked(stores, training) as trained:
+        bodies = {
+            entry.name: (trained.folder / entry.name).read_bytes()
+            for entry in trained.listed.files
+            if "/" not in entry.name
+        }
+        bodies |= _complete_files(stores, training, bodies)
+        bodies[keys.ARCHIVE_FILE] = trained.archive
+        files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
+        golden, doubt_score = trained.listed.golden, trained.listed.doubt_score
+        measured = {name: value for name, value in trained.listed.metrics.items() if name not in scored.metrics}
+    manifest = Manifest(
+        task=training.task,
+        version=version,
+        created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
+        files=files,
+        metrics=scored.metrics | measured,
+        lineage={
+            **_lineage(training),
+            **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
+            **lineage_of(scored.quality),
+        },
+        golden=golden,
+    )
+    write_record(stores.models, keys.model_file(training.task, version, keys.MANIFEST_FILE), manifest)
+    stores.measures.add("RegisterModelRegistered")
+    return RegisteredModel(
+        training_id=training.training_id,
+        task=training.task,
+        version=version,
+        is_good_enough=scored.is_good_enough,
+        why=Decision(scored.is_good_enough, scored.why, scored.needs_person).explain(training.task, version),
+    )
+
+
+def _complete_files(stores: RoundStores, training: TrainingRecord, bodies: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return the job's `task.json` and `reference.json` with what only the import knows about the data, if that adds anything."""
+    spec = parse_record(bodies[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
+    index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
+    complete = complete_spec(spec, index)
+    if complete == spec:
+        return {}
+    files = {keys.SPEC_FILE: (complete.model_dump_json(indent=2) + "\n").encode()}
+    if keys.REFERENCE_FILE in bodies:
+        reference = parse_record(bodies[keys.REFERENCE_FILE], keys.REFERENCE_FILE, Reference)
+        files[keys.REFERENCE_FILE] = name_reference_columns(reference, complete).model_dump_json().encode()
+    return files
+
+
+def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes) -> FileEntry:
+    key = keys.model_file(task, version, name)
+    stores.models.put_once(key, body)
+    return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+
+def _lineage(training: TrainingRecord) -> dict[str, str | int]:
+    lineage: dict[str, str | int] = {
+        "architecture": "central",
+        "training_id": training.training_id,
+        "dataset_id": training.dataset_id,
+        "execution_arn": training.execution_arn,
+        "code_version": training.code_version,
+    }
+    if training.input.base_version is not None:
+        lineage["base_version"] = training.input.base_version
+    return lineage

@@ -1,0 +1,23 @@
+"""ServeVersion: the only step of the state machine `Promotion`, which finishes a promotion even if its caller has gone."""
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, VersionPromotion
+from edgetrain.models.inference.versions import add_attached_onnx
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.storage.base import ObjectStore, read_record
+
+
+def serve_version(
+    models: ObjectStore, promotions: Promotions, endpoints: SageMakerEndpoints, request: VersionPromotion
+) -> VersionPromotion:
+    """Test the version at its endpoint, and make it the live one. A schedule also promotes where only devices run models.
+
+    Raises:
+        PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays live.
+    """
+    manifest = read_record(models, keys.model_file(request.task, request.version, keys.MANIFEST_FILE), Manifest)
+    if endpoints.name_of(request.task) is not None:
+        promotions.test(endpoints, add_attached_onnx(manifest, models.get))
+    promotions.point(manifest, models, request.before)
+    return request.model_copy(update={"is_live": True})

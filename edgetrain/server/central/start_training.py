@@ -1,0 +1,268 @@
+"""StartTraining: check the input, fix the version of the data, and build the request for SageMaker."""
+
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any, Final
+
+from edgetrain import __version__, keys, limits
+from edgetrain.contracts import (
+    JOB_METRICS,
+    DataIndex,
+    StartedTraining,
+    StartTrainingRequest,
+    TaskSpec,
+    TrainingDefaults,
+    TrainingInput,
+    TrainingRecord,
+)
+from edgetrain.contracts.base import LIVE_VERSION
+from edgetrain.errors import InvalidRunInput, ModelNotFound, TaskChanged, TaskNotBuilt, UsageError
+from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
+from edgetrain.keys import run_id_from
+from edgetrain.server.central.gathering import AcceptedFeedback, count_training, with_feedback
+from edgetrain.server.central.instances import has_gpus
+from edgetrain.server.rounds.shared import Clock, RoundStores
+from edgetrain.server.state.current_task import find_job_archive, read_index, read_program
+from edgetrain.server.state.deleted_versions import refuse_deleted_version
+from edgetrain.server.state.live_version import resolve_base_version
+from edgetrain.server.validation.data_and_program import import_command, other_model
+from edgetrain.server.validation.inputs import parse_as
+from edgetrain.server.validation.learners import refuse_central_training
+from edgetrain.server.validation.resuming import check_same
+from edgetrain.server.validation.workload import check_comparison_time
+from edgetrain.storage.base import find_record, read_record, write_record
+
+#: Maximum length of a training job's name.
+NAME_CHARACTERS: Final = 63
+
+
+@dataclass(frozen=True)
+class Platform:
+    """The deployed resources that training jobs use.
+
+    `bucket_names` are those of `data` and `models`; `key_arn` is the account's customer-managed key for them, if there is one.
+    """
+
+    image: str
+    role_arn: str
+    instance_type: str
+    bucket_names: Mapping[str, str]
+    trains_on_gpus: bool
+    key_arn: str | None = None
+
+
+def start_training(
+    stores: RoundStores,
+    feedback: AcceptedFeedback,
+    platform: Platform,
+    request: StartTrainingRequest,
+    *,
+    clock: Clock = time.time,
+) -> StartedTraining:
+    """Create the training, or return the existing one with this `training_id`; the job's request is the same each time.
+
+    With `min_feedback`, accepted feedback is added to the data first; if there is too little new feedback, no training starts.
+
+    Raises:
+        InvalidRunInput: the message names the field and what was expected.
+        DataNotFound: no data of this task was imported.
+        ModelNotFound: there is no such base version, or it has no weights.
+        RunInputDiffers: the training exists and was started with another input.
+    """
+    run_input = parse_as(TrainingInput, request.input)
+    _check_instance(run_input.instance_type, platform)
+    training_id = run_input.training_id or run_id_from(request.execution_name)
+    run_input = run_input.model_copy(update={"training_id": training_id})
+    refuse_without_privacy(stores.state_table.privacy_budget(run_input.task), INSTEAD_OF_CENTRAL)
+    index: DataIndex | None = read_index(stores.data, run_input.task)
+    known = find_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+    if known is not None and known.input.base_version and run_input.base_version == LIVE_VERSION:
+        run_input = run_input.model_copy(update={"base_version": known.input.base_version})
+    run_input = resolve_base_version(stores.models, stores.devices, run_input)
+    if known is None and index is not None and run_input.min_feedback is not None:
+        bucket = platform.bucket_names["data"]
+        index = with_feedback(stores.data, bucket, feedback, index, run_input.min_feedback, training_id)
+    if index is None:
+        return StartedTraining(training_id=training_id, is_due=False, job=None)
+    program = known or _of_program(stores, index, run_input)
+    base = _check_base(stores, index, run_input, program)
+    if program.defaults is not None:
+        run_input = program.defaults.fill(run_input)
+    record = TrainingRecord(
+        training_id=training_id,
+        task=run_input.task,
+        input=run_input,
+        defaults=program.defaults,
+        archive_key=program.archive_key,
+        model=program.model,
+        dataset_id=index.dataset_id,
+        job_name=training_id.replace("_", "-")[:NAME_CHARACTERS].rstrip("-"),
+        execution_arn=request.execution_arn,
+        created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
+        code_version=__version__,
+    )
+    known = write_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), record)
+    check_same(f"training {training_id!r}", known.input, run_input)
+    pinned = read_record(stores.data, keys.dataset_index(known.task, known.dataset_id), DataIndex)
+    return StartedTraining(training_id=training_id, is_due=True, job=job_request(known, pinned, platform, base))
+
+
+@dataclass(frozen=True)
+class _OfProgram:
+    """The fields of a training's record that come from the task's program, and its `spec`."""
+
+    defaults: TrainingDefaults | None = None
+    archive_key: str | None = None
+    model: str | None = None
+    spec: TaskSpec | None = None
+
+
+def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> _OfProgram:
+    """Return what the program of these data determines. A task in the trainer's container image needs no program.
+
+    Raises:
+        InvalidRunInput: the input names another model than that for which a detector's images were scaled, or has
+            views for another kind of task; or ScoreModel would not finish.
+    """
+    try:
+        program, spec = read_program(stores.models, index)
+    except (TaskNotBuilt, TaskChanged):
+        return _OfProgram()
+    refuse_central_training(given.task, spec.learner)
+    is_detector = spec.kind == "detection"
+    if given.views and not is_detector:
+        raise InvalidRunInput(f"views is true: expected false for task {given.task!r}, which is not a detector")
+    if is_detector and given.model not in (None, spec.model):
+        raise InvalidRunInput(
+            f"model is {given.model!r}: expected {spec.model!r}, for which the images were imported, or import them again with "
+            f"`{import_command(given.task, index.source)} --model {given.model}`"
+        )
+    if program.frozen_cost is not None and given.model in (None, spec.model):
+        check_comparison_time(index, program.frozen_cost, further=index.validation_examples)
+    archive_key = find_job_archive(stores.models, program)
+    defaults = spec.training_defaults
+    if defaults is not None and defaults.examples_seen is not None:
+        defaults = defaults.for_examples(count_training(stores.data, index))
+    return _OfProgram(defaults, archive_key, spec.model if is_detector else None, spec)
+
+
+def job_request(
+    record: TrainingRecord, index: DataIndex, platform: Platform, base: Mapping[str, str]
+) -> dict[str, Any]:
+    """Build the request of SageMaker's CreateTrainingJob. `base` has the keys of the base version's files by channel."""
+    run_input, buckets = record.input, platform.bucket_names
+    settings = {"task": run_input.task, "epochs": run_input.epochs, "batch_size": run_input.batch_size}
+    settings |= {"learning_rate": run_input.learning_rate, "patience": run_input.patience, "mirror": run_input.mirror}
+    # A job that SageMaker stops has failed, so its limit is later than the program's own.
+    job_seconds = min(run_input.max_seconds + limits.TRAINING_FINISH_SECONDS, limits.SAGEMAKER_TRAINING_SECONDS)
+    settings |= {"seed": run_input.seed, "max_seconds": job_seconds - limits.TRAINING_FINISH_SECONDS}
+    optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
+    optional |= {"optimizer": run_input.optimizer}
+    settings |= {name: value for name, value in optional.items() if value}
+    settings |= {} if run_input.views is None else {"views": run_input.views}
+    output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}
+    if platform.key_arn is not None:  # SageMaker ignores the bucket's default key, so checkpoints need it here too
+        output["KmsKeyId"] = platform.key_arn
+    stopping = {"MaxRuntimeInSeconds": job_seconds}
+    if run_input.spot:  # it may wait for capacity for as long as it may train
+        stopping["MaxWaitTimeInSeconds"] = job_seconds + run_input.max_seconds
+    return {
+        "TrainingJobName": record.job_name,
+        "AlgorithmSpecification": {
+            "TrainingImage": platform.image,
+            "TrainingInputMode": "File",
+            "MetricDefinitions": [{"Name": name, "Regex": pattern} for name, pattern in JOB_METRICS.items()],
+        },
+        "RoleArn": platform.role_arn,
+        "HyperParameters": {name: str(value) for name, value in settings.items()},
+        "InputDataConfig": _channels(record, index, buckets, base),
+        "OutputDataConfig": output,
+        "CheckpointConfig": {"S3Uri": f"s3://{buckets['models']}/{keys.job_checkpoints(record.training_id)}"},
+        "ResourceConfig": {
+            "InstanceCount": 1,
+            "InstanceType": run_input.instance_type or platform.instance_type,
+            "VolumeSizeInGB": run_input.instance_gigabytes,
+        },
+        "StoppingCondition": stopping,
+        "EnableManagedSpotTraining": run_input.spot,
+        "Tags": [{"Key": "edgetrain:training", "Value": record.training_id}],
+    }
+
+
+def _channels(
+    record: TrainingRecord, index: DataIndex, buckets: Mapping[str, str], base: Mapping[str, str]
+) -> list[dict[str, Any]]:
+    """Return the job's input channels: the original images if there are any, otherwise the data of all clients together."""
+    data = f"s3://{buckets['data']}"
+    if index.pictures is not None:
+        channel_keys = {"train": index.pictures.train_manifest.key, "test": index.pictures.test_manifest.key}
+        if index.pictures.validation_manifest is not None:
+            channel_keys["validation"] = index.pictures.validation_manifest.key
+        kind = "ManifestFile"
+    else:
+        clients = (
+            index.clients[0].key.rpartition("/")[0] + "/"
+        )  # after an erasure, they are those of an earlier data set
+        channel_keys, kind = {"train": clients, "test": index.test.key}, "S3Prefix"
+    channels = {name: (kind, f"{data}/{key}") for name, key in channel_keys.items()}
+    if base and index.columns:
+        channels["index"] = ("S3Prefix", f"{data}/{keys.dataset_index(index.task, index.dataset_id)}")
+    channels |= {name: ("S3Prefix", f"s3://{buckets['models']}/{key}") for name, key in base.items()}
+    if record.archive_key is not None:
+        channels["task"] = ("S3Prefix", f"s3://{buckets['models']}/{record.archive_key}")
+    return [
+        {
+            "ChannelName": name,
+            "DataSource": {
+                "S3DataSource": {"S3DataType": sort, "S3Uri": uri, "S3DataDistributionType": "FullyReplicated"}
+            },
+        }
+        for name, (sort, uri) in channels.items()
+    ]
+
+
+def _check_instance(instance_type: str | None, platform: Platform) -> None:
+    """Refuse an instance type whose GPUs the deployed container image cannot use."""
+    try:
+        needs_gpus = instance_type is not None and has_gpus(instance_type)
+    except UsageError as error:
+        raise InvalidRunInput(f"instance_type: {error}") from error
+    if needs_gpus and not platform.trains_on_gpus:
+        raise InvalidRunInput(
+            f"instance_type {instance_type} has GPUs, but the deployed container image does not support them: expected an instance type "
+            f"such as {platform.instance_type}, or a deployment with -c training_instance_type={instance_type}"
+        )
+
+
+def _check_base(
+    stores: RoundStores, index: DataIndex, given: TrainingInput, program: TrainingRecord | _OfProgram
+) -> dict[str, str]:
+    """Return the keys of the base version's files by channel. Refuse a version that is known not to fit before an instance starts."""
+    task, version = index.task, given.base_version
+    if version is None:
+        return {}
+    key = partial(keys.model_file, task, version)
+    refuse_deleted_version(stores.models.get, task, version)
+    if stores.models.find(key(keys.WEIGHTS_FILE)) is None:
+        raise ModelNotFound(
+            f"base_version is {version}: task {task!r} does not have this version, or it has no weights"
+        )
+    channels = {"base": key(keys.WEIGHTS_FILE)}
+    if (base := find_record(stores.models, key(keys.SPEC_FILE), TaskSpec)) is None:
+        return channels
+    if program.model is not None and base.model != program.model:
+        raise InvalidRunInput(other_model(version, base.model, program.model, index))
+    spec = program.spec if isinstance(program, _OfProgram) else None
+    # Only the job can run frozen layers, tune them, or build another model.
+    if spec is not None and not spec.constants and (given.model or base.model) == spec.model:
+        from edgetrain.server.state.base_weights import (
+            plan_for_version,
+        )  # here, so that other trainings start without NumPy
+
+        plan_for_version(version, base, spec)
+    if base.features and stores.models.find(key(keys.PROGRAM_FILE)) is not None:
+        channels = {"base_program": key(keys.PROGRAM_FILE), **channels}
+    return {"base_spec": key(keys.SPEC_FILE), **channels}

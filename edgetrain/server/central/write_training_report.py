@@ -1,0 +1,29 @@
+"""WriteTrainingReport: write an HTML report of a training next to its records, however it ended."""
+
+from edgetrain import keys
+from edgetrain.contracts import TrainingOutcome, TrainingRecord, WriteTrainingReportRequest, WrittenReport
+from edgetrain.server.central.ending import training_id_of
+from edgetrain.server.reports.page import HTML
+from edgetrain.server.reports.trainings.facts import read_training_facts
+from edgetrain.server.reports.trainings.page import training_report
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.central.jobs import Jobs
+from edgetrain.storage.base import find_record
+
+
+def write_training_report(stores: RoundStores, jobs: Jobs, request: WriteTrainingReportRequest) -> WrittenReport:
+    """Write the report, once.
+
+    There is no report if the execution was refused before a training existed, or if its input names another execution's training.
+    """
+    training_id = training_id_of(request.execution_name, request.input)
+    if not keys.is_id(training_id):
+        return WrittenReport(key=None)
+    for name, kind in ((keys.TRAINING_FILE, TrainingRecord), (keys.OUTCOME_FILE, TrainingOutcome)):
+        if find_record(stores.runs, keys.training_file(training_id, name), kind) is None:
+            return WrittenReport(key=None)
+    key = keys.training_file(training_id, keys.TRAINING_REPORT_FILE)
+    if stores.runs.find(key) is None:
+        body = training_report(read_training_facts(stores, jobs, training_id))
+        stores.runs.put_once(key, body.encode(), content_type=HTML)
+    return WrittenReport(key=key)

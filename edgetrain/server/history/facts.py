@@ -1,0 +1,198 @@
+"""The facts of a run from which reports, costs and plans are made."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from edgetrain.common.architectures import Architecture
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.contracts import (
+    DataIndex,
+    PrivacyCondition,
+    Refusal,
+    RunRecord,
+    RunRow,
+    SealedRound,
+    TaskSpec,
+)
+from edgetrain.contracts.evaluations import Evaluation
+from edgetrain.contracts.quality import RunQuality, Verdict
+from edgetrain.models.evaluation.verdicts import add_history, verdict_of
+from edgetrain.server.history.rounds import RoundInProgress, RoundSummary
+from edgetrain.server.validation.validation import may_keep_best
+
+
+@dataclass(frozen=True, kw_only=True)
+class CountedRound:
+    """The work of a closed, open or planned round. Times are seconds since 1970, UTC.
+
+    `client_seconds`: total training time as reported by the accepted clients, and `device_seconds` the part of it that was not spent in
+    functions. `sealed_at` and `update_bytes` are None if the round has no sealed list.
+    """
+
+    clients: int
+    accepted: int
+    refused: tuple[Refusal, ...] = ()
+    tiles: int
+    state_arrays: int
+    client_seconds: float
+    update_bytes: int | None
+    started_at: float
+    sealed_at: float | None
+    closed_at: float
+    evaluated_at: float | None
+    device_seconds: float = 0.0
+    #: Its devices that measure. Each sends one tally for each of its rounds: that of the first round in the last evaluation.
+    tallies: int = 0
+    architecture: Architecture = "x86_64"
+    memory: FunctionMemory = field(default_factory=FunctionMemory)
+
+    @property
+    def ended_at(self) -> float:
+        """Return the time at which its model was evaluated, or else the round was closed."""
+        return self.closed_at if self.evaluated_at is None else self.evaluated_at
+
+
+@dataclass(frozen=True, kw_only=True)
+class RoundFacts(CountedRound, RoundSummary):
+    """A closed round with its work and its learning rates."""
+
+    client_rate: float
+    server_rate: float
+    #: Of a run with sites: those that were woken more than once.
+    woken_again: tuple[str, ...] = ()
+
+
+@dataclass
+class Participation:
+    """One client's participation in all rounds."""
+
+    drawn: int = 0
+    accepted: int = 0
+    refused: int = 0
+    examples: int = 0
+    seconds: float = 0.0
+
+
+@dataclass
+class TicketOutcomes:
+    """Counts a run's tickets by outcome.
+
+    `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among them.
+    """
+
+    given: int = 0
+    lost: int = 0
+    late: int = 0
+    retried: int = 0
+    caught_up: int = 0
+    _slow: set[str] = field(default_factory=set, repr=False)
+
+    def add(self, sealed: SealedRound) -> None:
+        """Add the next round."""
+        caught_up = sum(receipt.client in self._slow for receipt in sealed.accepted)
+        self.given += sealed.tickets
+        self.lost += sealed.lost
+        self.late += len(sealed.late)
+        self.retried += caught_up + len(self._slow.intersection(sealed.late))
+        self.caught_up += caught_up
+        self._slow.update(sealed.late)
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunFacts:
+    """A run. `head_sha256` is that of the last `closed.json`; `status` may be one that only Step Functions knows."""
+
+    row: RunRow
+    status: str
+    error: str | None
+    cause: str | None
+    record: RunRecord
+    spec: TaskSpec
+    data: DataIndex
+    rounds: tuple[RoundFacts, ...]
+    open_round: RoundInProgress | None
+    participation: Mapping[str, Participation]
+    head_sha256: str | None
+    manifest_key: str | None
+    conditions: tuple[PrivacyCondition, ...] = ()
+    #: Once its last round is measured.
+    quality: RunQuality | None = None
+    #: The round whose model is published, if validation examples have chosen it.
+    best_round: int | None = None
+    tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
+    #: See `EvaluatedRound`.
+    importance: Mapping[str, float] | None = None
+    #: The results of a run without rounds.
+    evaluation: Evaluation | None = None
+
+    @property
+    def run_id(self) -> str:
+        return self.record.run_id
+
+    @property
+    def model_bytes(self) -> int:
+        """Return the size of the numbers in a global model or an update."""
+        return self.spec.exchanged(self.record.client).model_bytes
+
+    @property
+    def is_generated(self) -> bool:
+        """Return whether the training data were generated."""
+        return self.data.source.get("kind") == "generated"
+
+    @property
+    def is_private(self) -> bool:
+        return self.record.input.privacy is not None
+
+    @property
+    def last(self) -> RoundFacts | None:
+        """Return the last evaluated round, or the best one if the run has published that."""
+        return next((round_ for round_ in reversed(self.rounds[: self.best_round]) if round_.metrics), None)
+
+    @property
+    def client_means(self) -> tuple[str, ...]:
+        """Return the metrics that are means over clients."""
+        return self.record.means_among(("loss", *self.spec.metrics))
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """Return how good its model is, once the run has succeeded."""
+        if self.evaluation is not None:
+            return self.evaluation.verdict
+        if self.last is None or self.row.status != "SUCCEEDED":
+            return None
+        quality = None if self.quality is None else self.quality.quality
+        last, is_private = self.last, self.record.is_protected
+        learner = None if self.record.learner is None else self.record.method
+        verdict = verdict_of(
+            last.metrics,
+            quality,
+            is_federated=True,
+            is_private=is_private,
+            deviation=last.metrics_deviation,
+            learner=learner,
+        )
+        history = [round_.metrics for round_ in self.rounds[: last.number]]
+        later = None if self.best_round is None else len(self.rounds) - self.best_round
+        can_choose = may_keep_best(self.record, self.data, self.spec)
+        return add_history(
+            verdict, history, last.spread, may_keep_best=can_choose, later_rounds=later, has_learner=bool(learner)
+        )
+
+    @property
+    def refused(self) -> tuple[Refusal, ...]:
+        """Return all refusals, by round."""
+        closed = tuple(refusal for round_ in self.rounds for refusal in round_.refused)
+        return closed + (self.open_round.refused if self.open_round else ())
+
+    @property
+    def seconds(self) -> float:
+        """Return the total time of all closed rounds.
+
+        The time between two rounds is not included, because a run may have been stopped for days.
+        """
+        return sum(round_.seconds for round_ in self.rounds)
+
+    @property
+    def example_bytes(self) -> int:
+        """Return the size of one example with its label."""
+        return 4 * self.spec.x.size + sum(4 * tensor.size for tensor in self.spec.y)

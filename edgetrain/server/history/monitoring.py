@@ -1,0 +1,46 @@
+"""Read how a version has done in use, for its page and for `models show`."""
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from edgetrain import keys, limits
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.drift import DriftPoint, EvaluationPoint, Monitoring
+from edgetrain.federated.fleet.drift import measure_change
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+
+Point = TypeVar("Point", bound=DriftPoint | EvaluationPoint)
+
+
+def read_monitoring(store: MonitoringStore, manifest: Manifest) -> Monitoring:
+    """Return a version's judgements and evaluations, with the latest ones in words."""
+    drift = store.list_drift(manifest.task, manifest.version)
+    evaluations = store.list_evaluations(manifest.task, manifest.version)
+    latest: list[DriftPoint | EvaluationPoint] = [
+        *{point.place: point for point in drift}.values(),
+        *{point.tested_by: point for point in evaluations}.values(),
+    ]
+    sentences = [f"{point.at[:10]}: {point.summary}" for point in latest]
+    if not drift:
+        sentences.append("No device or endpoint has shared a day's counts yet.")
+    has_reference = any(file.name == keys.REFERENCE_FILE for file in manifest.files)
+    if not has_reference:
+        sentences.append("The version has no reference histograms: each device's first days take their place.")
+    return Monitoring(
+        has_reference=has_reference,
+        summary=" ".join(sentences),
+        drift=_thin_points(drift, lambda point: point.place, lambda point: measure_change(point.drift)),
+        evaluations=_thin_points(evaluations, lambda point: point.tested_by, lambda _: 0),
+    )
+
+
+def _thin_points(
+    points: Sequence[Point], name_line: Callable[[Point], str], rank: Callable[[Point], float]
+) -> tuple[Point, ...]:
+    """Return all points, or if they are too many for a chart, each line's latest one and its worst of each day."""
+    if len(points) <= limits.MAX_CHART_POINTS:
+        return tuple(points)
+    ranked = sorted(enumerate(points), key=lambda one: (one[1].is_alarming, rank(one[1])))
+    worst = {(name_line(point), point.at[:10]): index for index, point in ranked}
+    latest = {name_line(point): index for index, point in enumerate(points)}
+    return tuple(points[index] for index in sorted({*worst.values(), *latest.values()}))

@@ -1,0 +1,204 @@
+"""Collect a run's facts from RunsBucket, DataBucket, ModelsBucket and the state table. Models and updates are not read."""
+
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Protocol
+
+from edgetrain import keys
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.contracts import (
+    ClosedRound,
+    Cohort,
+    EvaluatedRound,
+    Receipt,
+    Refusal,
+    ReportedRound,
+    RunRecord,
+    SealedRound,
+    TaskSpec,
+    UpdateEntry,
+)
+from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
+from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.records import is_remote
+from edgetrain.errors import ObjectNotFound
+from edgetrain.federated.schedules import get_client_rate, get_server_rate
+from edgetrain.models.evaluation.evaluations import describe_run_evaluation
+from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
+from edgetrain.server.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
+from edgetrain.server.state.fleet.tickets import TicketStore
+from edgetrain.server.state.run_history import RunState, read_index_of, read_run_record
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, find_record, read_digested, read_record
+
+
+class Stores(Protocol):
+    """The stores with a run's records."""
+
+    @property
+    def data(self) -> ObjectStore: ...
+    @property
+    def runs(self) -> ObjectStore: ...
+    @property
+    def models(self) -> ObjectStore: ...
+    @property
+    def state_table(self) -> StateTable: ...
+    @property
+    def tickets(self) -> TicketStore: ...
+
+
+@dataclass(frozen=True)
+class _ReadRound:
+    """A round, and its clients' contributions to their totals, which are dropped once they are added."""
+
+    facts: RoundFacts
+    cohort: Cohort
+    closed: ClosedRound
+    receipts: Mapping[str, Receipt]
+    sealed: SealedRound | None
+
+
+def read_facts(stores: Stores, run_id: str) -> RunFacts:
+    """Collect all facts for a report. The run's status is the state table's.
+
+    Raises:
+        RunNotFound: there is no such run.
+        ObjectNotFound: its record, its data's index or its program's task.json is missing.
+    """
+    row = stores.state_table.run(run_id)
+    record = read_run_record(stores.runs, run_id)
+    history = RunHistory(stores.runs, stores.state_table, stores.tickets)
+    participation: dict[str, Participation] = {}
+    rounds, tickets = list[RoundFacts](), TicketOutcomes()
+    for read in read_rounds(row.rounds, partial(_read_round, stores, history, record)):
+        rounds.append(read.facts)
+        _add(participation, read)
+        if read.sealed is not None and record.input.privacy is None:
+            tickets.add(read.sealed)
+    spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
+    spec, manifest, best = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE, None
+    if record.input.keep == "best" and row.status == "SUCCEEDED":
+        best = read_record(stores.runs, keys.evaluated_round(run_id, row.rounds_done), EvaluatedRound).best
+    published = len(rounds) if best is None else best.round
+    kept = None
+    if spec.is_standalone and row.rounds_done:
+        kept = find_record(
+            stores.runs, keys.evaluated_round(run_id, best.round if best else row.rounds_done), EvaluatedRound
+        )
+    return RunFacts(
+        row=row,
+        status=row.status,
+        error=row.error,
+        cause=row.cause,
+        record=record,
+        spec=spec,
+        data=read_index_of(stores.data, record),
+        rounds=tuple(rounds),
+        open_round=history.in_progress(run_id, len(rounds) + 1, devices=record.input.devices > 0),
+        participation=participation,
+        tickets=tickets,
+        head_sha256=_head(stores.runs, run_id, len(rounds)),
+        manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
+        quality=read_quality(stores.runs, run_id, EVALUATION_ROUND if record.input.is_evaluation else published),
+        best_round=None if best is None else best.round,
+        importance=None if kept is None else kept.importance,
+        evaluation=read_evaluation(stores.runs, record, spec),
+    )
+
+
+def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
+    """Collect the facts of a run with this status, which the state table lacks if the run was stopped. Raises as `read_facts` does."""
+    return replace(read_facts(stores, state.row.run_id), status=state.status, error=state.error, cause=state.cause)
+
+
+def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:
+    """Return the results of the model of a run that has ended after this many rounds, or None."""
+    return find_record(runs, keys.round_quality(run_id, rounds), RunQuality) if rounds else None
+
+
+def read_evaluation(runs: ObjectStore, run: RunRecord, spec: TaskSpec) -> Evaluation | None:
+    """Return the results of a run without rounds; None for other runs, and before it has any."""
+    if not run.input.is_evaluation:
+        return None
+    reported = find_record(runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound)
+    if reported is None:
+        return None
+    return describe_run_evaluation(run, spec, reported, read_quality(runs, run.run_id, EVALUATION_ROUND))
+
+
+def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord, list[RoundFacts]]:
+    """Return a run's record and its last closed rounds, at most `most`.
+
+    Raises:
+        RunNotFound: there is no such run.
+        ObjectNotFound: its record is missing.
+    """
+    done, record = stores.state_table.run(run_id).rounds_done, read_run_record(stores.runs, run_id)
+    history = RunHistory(stores.runs, stores.state_table, stores.tickets)
+    with ThreadPoolExecutor(ROUNDS_AT_ONCE, thread_name_prefix="rounds") as pool:
+        numbers = range(max(1, done - most + 1), done + 1)
+        rounds = [read for read in pool.map(partial(_read_round, stores, history, record), numbers) if read is not None]
+    return record, [read.facts for read in rounds]
+
+
+def read_round(stores: Stores, record: RunRecord, number: int) -> RoundFacts | None:
+    """Return a closed round, or None."""
+    read = _read_round(stores, RunHistory(stores.runs, stores.state_table, stores.tickets), record, number)
+    return None if read is None else read.facts
+
+
+def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
+    finished = history.closed(record.run_id, number)
+    if finished is None:
+        return None
+    closed, cohort = finished.closed, history.cohort(record.run_id, number)
+    sealed = find_record(stores.runs, keys.sealed_round(record.run_id, number), SealedRound)
+    accepted = {entry.client for entry in closed.updates}
+    receipts = {
+        receipt.client: receipt for receipt in (sealed.accepted if sealed else ()) if receipt.client in accepted
+    }
+    facts = RoundFacts(
+        **vars(finished.summary),
+        clients=len(cohort.clients) + (sealed.tickets if sealed else 0),
+        accepted=len(closed.updates),
+        client_rate=get_client_rate(record, cohort),
+        server_rate=get_server_rate(record, cohort),
+        tiles=len(sealed.tiles) if sealed else 1,
+        state_arrays=len(closed.state),
+        client_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values()),
+        update_bytes=sum(receipt.size for receipt in sealed.accepted) if sealed else None,
+        started_at=closed.started_at,
+        sealed_at=sealed.sealed_at if sealed else None,
+        closed_at=closed.closed_at,
+        evaluated_at=finished.evaluated_at,
+        device_seconds=sum(receipt.seconds or 0.0 for receipt in receipts.values() if is_remote(receipt.kind)),
+        tallies=sum(receipt.can_measure for receipt in receipts.values()),
+        architecture=sealed.architecture if sealed else "x86_64",
+        memory=FunctionMemory(sealed.client_mb, sealed.server_mb) if sealed else FunctionMemory(),
+        woken_again=tuple(outcome.site for outcome in sealed.sites if outcome.wakes > 1) if sealed else (),
+    )
+    return _ReadRound(facts, cohort, closed, receipts, sealed)
+
+
+def _add(participation: dict[str, Participation], round_: _ReadRound) -> None:
+    entries: list[UpdateEntry | Refusal] = [*round_.closed.updates, *round_.closed.refused]
+    devices = {entry.client for entry in entries if is_remote(entry.kind)}
+    for client in (*(member.client for member in round_.cohort.clients), *devices):
+        participation.setdefault(client, Participation()).drawn += 1
+    for entry in round_.closed.updates:
+        of = participation.setdefault(entry.client, Participation())
+        of.accepted += 1
+        of.examples += entry.num_examples
+        receipt = round_.receipts.get(entry.client)
+        of.seconds += (receipt.seconds if receipt else None) or 0.0
+    for refusal in round_.closed.refused:
+        participation.setdefault(refusal.client, Participation()).refused += 1
+
+
+def _head(runs: ObjectStore, run_id: str, rounds: int) -> str | None:
+    try:
+        return read_digested(runs, keys.closed_round(run_id, rounds), ClosedRound)[1] if rounds else None
+    except ObjectNotFound:
+        return None

@@ -1,0 +1,129 @@
+"""Remove from a private run what its epsilon does not cover, before a route or a report sees it (ADR 30).
+
+Every caller of the API may see what the first epsilon covers: a round's metrics and its privacy loss. The readers of a report may also
+see what the second epsilon covers: who was drawn, and the work and time that follow from it.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from edgetrain.contracts import ClientKind, DataIndex, RowResult, RunRecord
+from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.federated.privacy.conditions import list_run_conditions
+from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts
+from edgetrain.server.history.rounds import RoundSummary
+
+LEFT_OUT: Final = "left-out"
+#: Entries of a data set's source that are options of its import. The others are checksums and names of files.
+OPTIONS: Final = frozenset(
+    {"kind", "split", "clients", "alpha", "seed", "writers", "scenes", "dataset", "hold_out", "client_column"}
+    | {"options"}
+)
+
+
+def expected_updates(run: RunRecord) -> dict[ClientKind, int]:
+    """Return the numbers of clients that a run's input asks for. In a private round they replace all counts of clients and updates."""
+    given = run.input
+    expected: dict[ClientKind, int] = {"lambda": given.functions, "site" if given.sites else "device": given.devices}
+    return {kind: count for kind, count in expected.items() if count}
+
+
+def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
+    """Return what anyone may see of a round. Of a private one, that is epsilon and the metrics, whose origin StartRun has checked."""
+    if not _is_private(run, summary):
+        return summary
+    return RoundSummary(
+        number=summary.number,
+        updates=expected_updates(run),
+        metrics=summary.metrics,
+        epsilon=summary.epsilon,
+        model_privacy=summary.model_privacy,
+    )
+
+
+def public_result(run: RunRecord, summary: RoundSummary) -> RowResult:
+    """Return the main metric of a round, among those that anyone may see."""
+    metrics = redact_summary(run, summary).metrics
+    name = main_metric(metrics)
+    return RowResult(round=summary.number, metric=name, value=metrics.get(name))
+
+
+def redact_round(run: RunRecord, facts: RoundFacts) -> RoundFacts:
+    """Return what a report may show of a round. A private one looks as if each drawn client had sent an update."""
+    if not _is_private(run, facts):
+        return facts
+    return replace(
+        replace(facts, **vars(redact_summary(run, facts))),
+        seconds=facts.seconds,
+        spread=facts.spread,
+        personal_spread=facts.personal_spread,
+        reported=facts.reported,
+        accepted=facts.clients,
+        update_bytes=None,
+        tiles=1,
+    )
+
+
+def redact_run(facts: RunFacts) -> RunFacts:
+    """Return the facts that a report may show. Those of a private run say who was drawn, and nothing else about single clients."""
+    if facts.record.example_uses is not None:
+        return _without_checksums(facts)
+    if not facts.is_private:
+        return facts
+    model = facts.rounds[-1].model_privacy if facts.rounds else None
+    return replace(
+        facts,
+        cause=redact_cause(facts.record, facts.cause),
+        record=redact_record(facts.record),
+        data=_index(facts.data),
+        rounds=tuple(redact_round(facts.record, round_) for round_ in facts.rounds),
+        open_round=None,
+        participation={client: Participation(drawn=taken.drawn) for client, taken in facts.participation.items()},
+        head_sha256=None,
+        conditions=list_run_conditions(facts.record, model, facts.data),
+    )
+
+
+def redact_cause(run: RunRecord, cause: str | None) -> str | None:
+    """Return the message of a run's error for the API and for reports. That of a private run may tell what its epsilon does not cover."""
+    if not cause or run.input.privacy is None:
+        return cause
+    return f"the message may be about a client's data; the operator finds it with: edgetrain runs show {run.run_id}"
+
+
+def redact_record(run: RunRecord) -> RunRecord:
+    """Return a run's record, and that of a run with differential privacy without the id of its data, which is their checksum."""
+    return run.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}) if run.is_protected else run
+
+
+def _is_private(run: RunRecord, summary: RoundSummary) -> bool:
+    return run.input.privacy is not None or summary.is_private
+
+
+def _without_checksums(facts: RunFacts) -> RunFacts:
+    """Return the facts of a run with `example_privacy`. Its counts are public, but a checksum of the data would confirm a guess."""
+    source = {name: value for name, value in facts.data.source.items() if name in OPTIONS}
+    return replace(
+        facts,
+        record=redact_record(facts.record),
+        data=drop_examples(facts.data).model_copy(
+            update={"dataset_id": LEFT_OUT, "source": source, "examples_per_label": ()}
+        ),
+        head_sha256=None,
+        conditions=list_run_conditions(facts.record, None, None),
+    )
+
+
+def _index(index: DataIndex) -> DataIndex:
+    """Return the clients' names and the import's options, and the test set if it is public."""
+    nothing, is_public = {"key": LEFT_OUT, "sha256": "0" * 64}, has_public_test(index)
+    return DataIndex(
+        task=index.task,
+        dataset_id=LEFT_OUT,
+        clients=tuple(client.model_copy(update={**nothing, "num_examples": 1}) for client in index.clients),
+        test=index.test if is_public else index.test.model_copy(update={**nothing, "size": 0}),
+        test_examples=index.test_examples if is_public else 1,
+        source={name: value for name, value in index.source.items() if name in OPTIONS},
+    )

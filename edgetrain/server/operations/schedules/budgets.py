@@ -1,0 +1,85 @@
+"""Estimate what attempts cost, and say when a schedule's budgets have no room for one."""
+
+from math import inf
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import RunInput
+from edgetrain.contracts.schedules import ScheduleEntry
+from edgetrain.errors import InvalidRunInput
+from edgetrain.server.history.facts import CountedRound
+from edgetrain.server.reports import prices
+from edgetrain.server.reports.costs import dollars_of_round, lines_of
+from edgetrain.server.reports.numbers import dollars
+
+#: Three attempts of epsilon 0.1 fit into 0.3.
+ROUNDING: Final = 1e-9
+#: The shortest time that a training job may be billed for at its limit.
+MIN_JOB_SECONDS: Final = 60 + limits.TRAINING_FINISH_SECONDS
+
+
+def estimate_round(run: RunInput, model_bytes: int = 0) -> float:
+    """Return the dollars of a round in which each function's client, the sum and the evaluation take a second."""
+    clients = run.most_updates
+    counted = CountedRound(
+        clients=clients,
+        accepted=clients,
+        tiles=-(-clients // run.updates_per_tile),
+        state_arrays=0,
+        client_seconds=run.functions,
+        update_bytes=None,
+        started_at=0,
+        sealed_at=0,
+        closed_at=1,
+        evaluated_at=2,
+        tallies=run.devices,
+    )
+    return dollars_of_round(counted, run, model_bytes)
+
+
+def estimate_overhead(run: RunInput) -> float:
+    """Return the dollars of a run's beginning and end."""
+    return sum(line.dollars for line in lines_of([], run, 0))
+
+
+def estimate_evaluation(run: RunInput) -> float:
+    """Return the dollars of a run without rounds, which is counted like one with a single round. In the cloud, it has one client."""
+    run = run.fitted_to(1)
+    return estimate_overhead(run) + estimate_round(run)
+
+
+def price_job(instance_type: str, seconds: float) -> float:
+    """Return the dollars of a training job. Raises `InvalidRunInput` if the instance's price is not known."""
+    if instance_type not in prices.SAGEMAKER_HOUR:
+        raise InvalidRunInput(
+            f"instance_type is {instance_type}, whose price is not known, so that no budget can be kept: expected one of "
+            f"{', '.join(prices.SAGEMAKER_HOUR)} in the schedule's --input"
+        )
+    return prices.SAGEMAKER_HOUR[instance_type].of(seconds / 3600)
+
+
+def get_epsilon(run: RunInput) -> float:
+    """Return the epsilon that a run's input names, for clients or for examples, or else 0."""
+    settings = run.privacy or run.example_privacy
+    return 0 if settings is None else settings.epsilon or 0
+
+
+def compute_dollars_left(entry: ScheduleEntry) -> float:
+    """Return the rest of this month's budget."""
+    return (entry.schedule.monthly_dollars or inf) - entry.month_dollars
+
+
+def explain_spent_budget(entry: ScheduleEntry, needed_dollars: float, epsilon: float = 0) -> str | None:
+    """Return why the budgets have no room for an attempt that needs this much, or None."""
+    total, monthly = entry.schedule.total_epsilon, entry.schedule.monthly_dollars
+    if total is not None and entry.epsilon + epsilon > total + ROUNDING:
+        return (
+            f"epsilon {entry.epsilon:g} of {total:g} is spent, and an attempt takes {epsilon:g}: this budget never renews, so "
+            "raise --total-epsilon, or remove the schedule"
+        )
+    if monthly is not None and needed_dollars > compute_dollars_left(entry):
+        return (
+            f"{dollars(entry.month_dollars)} of this month's {dollars(monthly)} are spent, and an attempt needs at least "
+            f"{dollars(needed_dollars)}: raise --monthly-dollars, or wait for the next month"
+        )
+    return None

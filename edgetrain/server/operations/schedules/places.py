@@ -1,0 +1,62 @@
+"""Choose where versions are measured. A private version is never measured on clients' examples without noise."""
+
+from typing import Any, Final
+
+from edgetrain import limits
+from edgetrain.contracts import DataIndex, Manifest, RunInput, TaskSpec
+from edgetrain.contracts.assessment import TestedBy
+from edgetrain.federated.privacy.origins import PRIVACY, has_public_test
+from edgetrain.server.state.fleet.sites import SiteStore
+
+WORDS: Final = {"cloud": "on the imported test set", "sites": "at the sites", "devices": "on the devices"}
+UNCOVERED: Final = "no epsilon would cover a measurement on the clients' examples"
+
+
+def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, sites: SiteStore) -> TestedBy | None:
+    """Return where the version of a run is compared with the live one, or None if that is possible nowhere."""
+    if run.asks_devices(cloud_measures=False):
+        return "devices"
+    if run.sites_report and run.example_privacy is None:
+        return "sites"
+    can_measure = index.test_examples and spec.metrics and spec.trainer is None
+    if can_measure and (run.privacy is None or has_public_test(index)):
+        return "cloud"
+    return "sites" if run.sites_report and _all_add_noise(run, sites) else None
+
+
+def explain_missing_place(run: RunInput) -> str:
+    """Return why `choose_place` has found no place."""
+    if run.privacy is not None or run.example_privacy is not None:
+        return f"{UNCOVERED}, and the cloud has no public test set for it"
+    return "no device is asked for metrics, and the cloud has no test set or no metric for it"
+
+
+def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, sites: SiteStore) -> str | None:
+    """Return why a run without rounds must not measure a private version unattended, or None."""
+    protects_clients = not private.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
+    if not run.devices and has_public_test(index):
+        return None
+    if not protects_clients and (not run.devices or _all_add_noise(run, sites)):
+        return None
+    return f"version {private.version} is private, and {UNCOVERED}: measure it on a public test set"
+
+
+def make_evaluation_input(run: RunInput, place: TestedBy, version: int) -> dict[str, Any]:
+    """Return the input that measures a version in the cloud, or at the sites or devices of a run, with its masks and its patience."""
+    given: dict[str, Any] = {"task": run.task, "rounds": 0, "base_version": version}
+    if place == "cloud":
+        return given
+    given |= run.model_dump(mode="json", include={"sites", "device_wait_seconds", "secure_aggregation"})
+    clients = len(run.sites) or min(run.device_goal or run.devices, limits.MAX_COMPARING_DEVICES)
+    if place == "devices":
+        given["cohort"] = {"device": clients}
+    if run.min_clients is not None and not run.functions:
+        given["min_clients"] = min(run.min_clients, clients)
+    return given
+
+
+def _all_add_noise(run: RunInput, sites: SiteStore) -> bool:
+    """Return whether a run has sites, and each has declared that it shares metrics with noise."""
+    rows = [sites.site(name) for name in run.sites]
+    tasks = [row.declared.tasks.get(run.task) if row and row.declared else None for row in rows]
+    return bool(tasks) and all(task is not None and task.metrics_noise is not None for task in tasks)

@@ -1,0 +1,178 @@
+"""Decide what an attempt starts, or why it starts nothing. Nothing here writes."""
+
+import hashlib
+import json
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Any, Final
+
+from edgetrain import keys, limits
+from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInput
+from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
+from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.server.operations.schedules import budgets
+from edgetrain.server.operations.schedules.places import choose_place, explain_unmeasurable, make_evaluation_input
+from edgetrain.server.operations.schedules.services import Stores, read_manifest
+from edgetrain.server.state.current_task import find_index, read_program
+from edgetrain.server.state.live_version import find_live_version
+from edgetrain.server.state.schedules import summarise_schedule
+from edgetrain.server.state.version_interfaces import find_live
+from edgetrain.server.validation.inputs import parse_as, parse_input
+from edgetrain.server.validation.task_defaults import choose_defaults
+from edgetrain.storage.base import ObjectStore, find_record
+
+#: Of a task's name in an attempt's id, which leaves room for the suffixes of its evaluations.
+TASK_CHARACTERS: Final = 24
+
+
+def make_attempt(schedule: TaskSchedule, due_at: str) -> Attempt:
+    """Return the attempt of a due time, before it is planned. The same time always gives the same id."""
+    digest = hashlib.sha256(f"{schedule.task} {schedule.name} {due_at}".encode()).hexdigest()
+    return Attempt(
+        id=f"{schedule.task[:TASK_CHARACTERS]}-{datetime.fromisoformat(due_at):%Y%m%d-%H%M%S}-{digest[:8]}",
+        task=schedule.task,
+        schedule=schedule.name,
+        architecture=schedule.architecture,
+        due_at=due_at,
+        phase="training",
+        input={},
+    )
+
+
+def plan_attempt(
+    stores: Stores, schedule: TaskSchedule, attempt: Attempt, earlier: list[Attempt], instance_type: str | None
+) -> Attempt:
+    """Return the attempt with its input and what it reserves, or ended if it starts nothing.
+
+    `earlier` are the task's ended attempts, newest first. `instance_type` is the deployment's, for a central training.
+
+    Raises:
+        PermanentError: the task, its data or the input cannot be used.
+    """
+    entry = summarise_schedule(schedule, earlier, datetime.fromisoformat(attempt.due_at))
+    attempt = attempt.replace(live_version=find_live_version(stores.models, stores.devices, schedule.task))
+    if schedule.name == "deployed":
+        return attempt.replace(input=schedule.input)
+    if schedule.purpose == "evaluate":
+        return _plan_evaluation(stores, entry, attempt)
+    rollout = None if schedule.rollout is None else stores.devices.rollout(schedule.task)
+    if rollout is not None and (running := rollout.settled_version or 0) > (attempt.live_version or 0):
+        return attempt.end(
+            "needs_person",
+            f"a new version would replace version {running} on the devices, but be compared with version "
+            f"{attempt.live_version}: run `edgetrain models promote {attempt.task} --version {running}`",
+        )
+    attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt))
+    last = next((one for one in earlier if one.schedule == schedule.name and one.version is not None), None)
+    if last is not None and attempt.data_state is not None and last.data_state == attempt.data_state:
+        return attempt.end("nothing_new", f"data, task and options are those that trained version {last.version}")
+    if instance_type is not None:
+        return _plan_training(stores, entry, attempt, instance_type)
+    return _plan_run(stores, entry, attempt, [one for one in earlier if one.due_at >= schedule.set_at])
+
+
+def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
+    """Return a hash of all that the schedule would train with, or None if only owners or StartTraining know a part of it."""
+    if schedule.input.get("sites") or schedule.input.get("min_feedback"):
+        return None
+    changes = []
+    if schedule.has_devices:
+        since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds or 0, 86_400)
+        devices = [*stores.tickets.all_checked_in(schedule.task)]
+        changes = sorted((one.client, one.data_changed_at) for one in devices if one.data_changed_at is not None)
+        if not changes or any(one.data_changed_at is None and one.seen_at > since for one in devices):
+            return None
+    index = find_index(stores.data, schedule.task)
+    program = find_record(stores.models, keys.program_pointer(schedule.task), ProgramPointer)
+    state = [schedule.architecture, schedule.input, index and index.dataset_id, program and program.program_id, changes]
+    return hashlib.sha256(json.dumps(state, sort_keys=True).encode()).hexdigest()
+
+
+def choose_base(
+    models: ObjectStore, given: Mapping[str, Any], live: int | None, spec: TaskSpec | None = None
+) -> tuple[dict[str, Any], str]:
+    """Return the input with the version to start from, and a remark if that cannot be the live one."""
+    named = given.get("base_version")
+    if named not in (None, "live") or given.get("initial_seed") is not None:
+        return {**given}, ""
+    anew = {name: value for name, value in given.items() if name != "base_version"}
+    if live is None:
+        return anew, ""
+    if named is None and spec is not None and spec.learner is not None:
+        return anew, f"The learner {spec.learner.name} has started anew, on all data"
+    if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):
+        return anew, f"Version {live} has no weights to start from"
+    return {**anew, "base_version": live}, ""
+
+
+def _is_only_rolled_out(stores: Stores, attempt: Attempt) -> bool:
+    """Return whether the live version was never promoted, so that runs and trainings would not compare with it."""
+    served = find_live(stores.models, attempt.task)
+    return attempt.live_version is not None and (served is None or served.version != attempt.live_version)
+
+
+def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Sequence[Attempt]) -> Attempt:
+    """Plan a federated run. `alike` are the earlier attempts with the same options."""
+    index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
+    spec = read_program(stores.models, index)[1]
+    given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
+    given.setdefault("seed", int(attempt.id[-8:], 16))
+    run = parse_input(given)
+    place = choose_place(run, index, spec, stores.sites)
+    given["promote"] = place == "cloud" and spec.has_model_file and not _is_only_rolled_out(stores, attempt)
+    if place == "devices":  # otherwise they might train on their test examples
+        given["device_metrics"] = True
+    if not given["promote"]:
+        given.pop("accept_interface_change", None)
+    defaults, _ = choose_defaults(run, spec, index, None, has_site_budgets=False)
+    run = run.fitted_to(len(index.clients), defaults)
+    a_round = next((one.round_dollars for one in alike if one.round_dollars), None)
+    a_round = a_round or budgets.estimate_round(run, spec.model_bytes)
+    beside = budgets.estimate_overhead(run)
+    if place is not None and not given["promote"]:
+        beside += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
+    epsilon = budgets.get_epsilon(run)
+    # Half of a private run would waste its epsilon.
+    needed = beside + a_round * (run.rounds if epsilon else 1)
+    if (why := budgets.explain_spent_budget(entry, needed, epsilon)) is not None:
+        return attempt.end("budget_spent", why)
+    # Sites' budgets are checked for all rounds only if a run cannot end early. Their training costs the operator nothing.
+    if not (run.sites and epsilon):
+        given["budget_dollars"] = min(
+            run.budget_dollars or limits.MAX_BUDGET_DOLLARS, budgets.compute_dollars_left(entry) - beside
+        )
+    return attempt.replace(input=given, place=place, dollars=needed, round_dollars=a_round, epsilon=epsilon, why=remark)
+
+
+def _plan_evaluation(stores: Stores, entry: ScheduleEntry, attempt: Attempt) -> Attempt:
+    named = entry.schedule.input.get("base_version", "live")
+    version = attempt.live_version if named == "live" else named
+    if version is None:
+        return attempt.end("skipped", "no version is live yet")
+    given = {**entry.schedule.input, "base_version": version}
+    run = parse_input(given)
+    if is_private(manifest := read_manifest(stores.models, attempt.task, version)):
+        index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
+        if (why := explain_unmeasurable(manifest, run, index, stores.sites)) is not None:
+            return attempt.end("needs_person", why)
+    needed = budgets.estimate_evaluation(run)
+    if (why := budgets.explain_spent_budget(entry, needed)) is not None:
+        return attempt.end("budget_spent", why)
+    return attempt.replace(input=given, phase="comparing", version=version, dollars=needed)
+
+
+def _plan_training(stores: Stores, entry: ScheduleEntry, attempt: Attempt, instance_type: str) -> Attempt:
+    if _is_only_rolled_out(stores, attempt):
+        return attempt.end(
+            "needs_person",
+            f"devices run version {attempt.live_version}, but a central training compares only with a promoted version: run "
+            f"`edgetrain models promote {attempt.task} --version {attempt.live_version}`",
+        )
+    given, remark = choose_base(stores.models, {"margin": 0, **entry.schedule.input}, attempt.live_version)
+    training = parse_as(TrainingInput, given)
+    a_second = budgets.price_job(training.instance_type or instance_type, 1)
+    if (why := budgets.explain_spent_budget(entry, a_second * budgets.MIN_JOB_SECONDS)) is not None:
+        return attempt.end("budget_spent", why)
+    affordable = budgets.compute_dollars_left(entry) / a_second - limits.TRAINING_FINISH_SECONDS
+    given["max_seconds"] = seconds = round(min(training.max_seconds, affordable))
+    return attempt.replace(input=given, dollars=a_second * (seconds + limits.TRAINING_FINISH_SECONDS), why=remark)

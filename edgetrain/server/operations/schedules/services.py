@@ -1,0 +1,94 @@
+"""What attempts act on, and how they start and follow executions."""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Literal, Protocol
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.devices import RolloutDocument, StagePlan
+from edgetrain.server.state.causes import failure_of
+from edgetrain.server.state.central.jobs import Jobs
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.fleet.tickets import TicketStore
+from edgetrain.server.state.schedules import ScheduleStore
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, read_record
+from edgetrain.storage.executions import Execution, Executions
+
+
+class Stores(Protocol):
+    """The deployment's stores. `executions` are those of the state machine that trains."""
+
+    @property
+    def data(self) -> ObjectStore: ...
+    @property
+    def runs(self) -> ObjectStore: ...
+    @property
+    def models(self) -> ObjectStore: ...
+    @property
+    def state_table(self) -> StateTable: ...
+    @property
+    def tickets(self) -> TicketStore: ...
+    @property
+    def sites(self) -> SiteStore: ...
+    @property
+    def devices(self) -> DeviceStore: ...
+    @property
+    def schedules(self) -> ScheduleStore: ...
+    @property
+    def monitoring(self) -> MonitoringStore: ...
+    @property
+    def executions(self) -> Executions: ...
+
+
+class RollOut(Protocol):
+    """`Rollouts.roll_out`, whose module needs the layer with `cryptography`."""
+
+    def __call__(self, manifest: Manifest, percent: int, *, plan: StagePlan) -> RolloutDocument:
+        """Start a roll-out in stages."""
+
+
+@dataclass(frozen=True)
+class EdgeServices:
+    """The services of the function in the stack Edge. `roll_out` is None if no function may sign."""
+
+    stores: Stores
+    promotions: Executions
+    roll_out: RollOut | None
+    architecture: Literal["federated"] = "federated"
+
+
+@dataclass(frozen=True)
+class CentralServices:
+    """The services of the function in the stack Central. `deployed_input` is that of the setting `-c retrain`."""
+
+    stores: Stores
+    jobs: Jobs
+    instance_type: str
+    deployed_input: Mapping[str, Any] | None = None
+    architecture: Literal["central"] = "central"
+
+
+Services = EdgeServices | CentralServices
+
+
+def drive_execution(executions: Executions, name: str, given: Mapping[str, Any]) -> Execution | None:
+    """Start the execution of this name unless it exists. Return it if it has ended, and otherwise None."""
+    execution = executions.named(name)
+    if execution is None:
+        executions.start(name, json.dumps(given))
+    return None if execution is None or execution.status == "RUNNING" else execution
+
+
+def explain_failure(execution: Execution) -> str:
+    """Return why an execution has not succeeded."""
+    return failure_of(execution.error or "", execution.cause or f"its execution has ended as {execution.status}").cause
+
+
+def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
+    """Read a version's manifest. Raises `ObjectNotFound` if there is none."""
+    return read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)

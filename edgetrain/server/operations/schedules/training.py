@@ -1,0 +1,93 @@
+"""Follow an attempt's run or central training, and charge what it has cost."""
+
+from datetime import datetime
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.contracts import EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
+from edgetrain.contracts.schedules import Attempt
+from edgetrain.contracts.sites.answers import REFUSALS
+from edgetrain.errors import PrivacyBudgetSpent
+from edgetrain.server.operations.schedules import budgets
+from edgetrain.server.operations.schedules.services import CentralServices, Stores, drive_execution, explain_failure
+from edgetrain.server.reports import prices
+from edgetrain.server.state.run_history import find_row, read_run_record
+from edgetrain.storage.base import find_record, read_record
+from edgetrain.storage.executions import Execution
+
+SITE_BUDGET_SPENT: Final = REFUSALS["budget"]
+
+
+def end_failed(attempt: Attempt, execution: Execution) -> Attempt:
+    """End an attempt whose own execution has not succeeded. The budget of a task or a site may have refused it."""
+    why = explain_failure(execution)
+    is_spent = execution.error == PrivacyBudgetSpent.__name__ or SITE_BUDGET_SPENT in why
+    return attempt.end("budget_spent" if is_spent else "failed", why)
+
+
+def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
+    """Start the attempt's run. Once that has ended, return the attempt in its next phase."""
+    if (execution := drive_execution(stores.executions, attempt.id, attempt.input)) is None:
+        return attempt
+    if (row := find_row(stores.state_table, attempt.id)) is None:  # StartRun has refused it
+        return end_failed(attempt.replace(dollars=0, epsilon=0), execution)
+    attempt = _charge_run(stores, attempt, row, execution)
+    if execution.status != "SUCCEEDED":
+        return end_failed(attempt, execution)
+    attempt = attempt.replace(version=row.model_version)
+    if row.promotion is None:
+        return attempt.replace(phase="comparing")
+    if row.promotion.is_promoted:
+        return attempt.replace(phase="rolling_out").explain(row.promotion.why)
+    return attempt.end(row.promotion.obstacle or "worse", row.promotion.why)
+
+
+def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execution) -> Attempt:
+    """Replace what an attempt has reserved by what its run has spent. A failed run is charged for its open round, too."""
+    run, done, cost = read_run_record(stores.runs, attempt.id).input, row.rounds_done, None
+    if done:
+        cost = read_record(stores.runs, keys.evaluated_round(attempt.id, done), EvaluatedRound).cost
+    a_round = (attempt.round_dollars or 0) if cost is None else cost.run_dollars / done
+    is_refused = not done and execution.error == PrivacyBudgetSpent.__name__
+    rounds = done if execution.status == "SUCCEEDED" or is_refused else done + 1
+    attempt = attempt.replace(
+        dollars=budgets.estimate_overhead(run) + rounds * a_round,
+        round_dollars=a_round,
+        epsilon=0 if is_refused else budgets.get_epsilon(run),
+    )
+    if cost is not None and done < row.rounds and not cost.leaves_room_in(run.budget_dollars):
+        return attempt.replace(data_state=None).explain(f"The budget ended the run after {done} of {row.rounds} rounds")
+    return attempt
+
+
+def follow_training(services: CentralServices, attempt: Attempt) -> Attempt:
+    """Start the attempt's central training, which compares and promotes by itself. Once it has ended, return the next phase."""
+    runs = services.stores.runs
+    if (execution := drive_execution(services.stores.executions, attempt.id, attempt.input)) is None:
+        return attempt
+    record = find_record(runs, keys.training_file(attempt.id, keys.TRAINING_FILE), TrainingRecord)
+    attempt = attempt.replace(dollars=0 if record is None else _price_training(services, record, execution))
+    if execution.status != "SUCCEEDED":
+        return end_failed(attempt, execution)
+    if record is None:
+        least = attempt.input["min_feedback"]
+        return attempt.replace(why="").end("nothing_new", f"the number of new accepted images is below {least}")
+    outcome = read_record(runs, keys.training_file(attempt.id, keys.OUTCOME_FILE), TrainingOutcome)
+    scored = read_record(runs, keys.training_file(attempt.id, keys.SCORED_FILE), ScoredModel)
+    attempt = attempt.replace(version=outcome.version)
+    if outcome.status == "PROMOTED":
+        return attempt.replace(phase="rolling_out").explain(scored.why)
+    if scored.is_good_enough:  # its endpoint has refused it
+        return attempt.end("failed", outcome.why)
+    return attempt.end("needs_person" if scored.needs_person else "worse", outcome.why)
+
+
+def _price_training(services: CentralServices, record: TrainingRecord, execution: Execution) -> float:
+    """Return the dollars of a training's job. Only `-c retrain`, which has no budget, may use an instance without a known price."""
+    job = services.jobs.usage(record.job_name)
+    if job is None or job.instance_type not in prices.SAGEMAKER_HOUR:
+        return 0
+    if job.billed_seconds is not None:
+        return budgets.price_job(job.instance_type, job.billed_seconds)
+    began, ended = map(datetime.fromisoformat, (execution.started_at, execution.stopped_at or execution.started_at))
+    return budgets.price_job(job.instance_type, (ended - began).total_seconds())  # the job is still stopping

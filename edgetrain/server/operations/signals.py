@@ -1,0 +1,104 @@
+"""Judge a version's sources together, and turn the result into a point of its chart, metrics, and what needs attention."""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from itertools import islice
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts.drift import ENDPOINT, Attention, Counts, DriftPoint, DueJudgement, Reference, Watch
+from edgetrain.federated.fleet.drift import judge_fleet, measure_change
+from edgetrain.federated.fleet.drift_words import describe_fleet
+from edgetrain.server.state.fleet.attention import is_in_use, raise_attention
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.storage.base import ObjectStore, find_record
+
+#: A version with more sources is judged at most once an hour, because that reads the counts of all.
+MAX_PROMPT_SOURCES: Final = 100
+MAX_NAMED_DEVICES: Final = 10
+
+
+def read_reference(models: ObjectStore, task: str, version: int) -> Counts | None:
+    """Return a version's reference histograms, if it has any."""
+    reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)
+    return None if reference is None else reference.counts
+
+
+@dataclass(frozen=True)
+class Signals:
+    """The judgements of one tick."""
+
+    devices: DeviceStore
+    models: ObjectStore
+    measures: Measures
+    now: datetime
+
+    def judge(self, due: DueJudgement) -> None:
+        """Judge the last days of a version's devices, or of its endpoint. The request stays if a large fleet has to wait."""
+        monitoring = self.devices.monitoring
+        hour_ago = (self.now - timedelta(hours=1)).isoformat(timespec="seconds")
+        recent = monitoring.list_drift(due.task, due.version, hour_ago)
+        if any(point.place == due.place and point.sources > MAX_PROMPT_SOURCES for point in recent):
+            return
+        point = self._build_point(due)
+        monitoring.add_drift(due.task, point)
+        if point.scope != "none" or point.drift.state == "differs":
+            raise_attention(self.devices, self.models, due.task, point)
+        else:
+            monitoring.clear_attention(due.task, due.place, due.version)
+        if point.sources:
+            self.measures.add("WatchFleetDistance", 100 * measure_change(point.drift), task=due.task)
+        if (difference := point.drift.from_reference) is not None:
+            self.measures.add("WatchFleetReferenceDistance", 100 * difference.distance, task=due.task)
+        monitoring.finish_judgement(due)
+
+    def review(self, attention: Attention) -> bool:
+        """Clear an entry if nothing runs its version, and return whether it stays.
+
+        Alarming drift is judged again each hour, and other drift each day, because its devices may be revoked or silent by now.
+        """
+        task, kind, version = attention.task, attention.kind, attention.version
+        if kind == "schedule" or version is None:
+            return True
+        if not is_in_use(self.devices, self.models, attention):
+            self.devices.monitoring.clear_attention(task, kind, version)
+            return False
+        if kind != "evaluation" and self.now.minute == 0 and (attention.is_alarming or self.now.hour == 0):
+            self.devices.monitoring.request_judgement(task, version, kind)
+        return True
+
+    def _build_point(self, due: DueJudgement) -> DriftPoint:
+        watches, names = self._read_last_days(due)
+        fleet = judge_fleet(watches, read_reference(self.models, due.task, due.version))
+        changed = [(names[source], drift) for source in fleet.changed if (drift := watches[source].drift)]
+        changed.sort(key=lambda one: (-measure_change(one[1]), one[0]))
+        return DriftPoint(
+            at=self.now.isoformat(timespec="seconds"),
+            version=due.version,
+            place=due.place,
+            drift=fleet.drift,
+            scope=fleet.scope,
+            sources=len(watches),
+            changed=len(changed),
+            devices=tuple(name for name, _ in changed[:MAX_NAMED_DEVICES] if name != ENDPOINT),
+            is_alarming=fleet.is_alarming,
+            summary=describe_fleet(due.place, fleet, list(names.values()), changed),
+        )
+
+    def _read_last_days(self, due: DueJudgement) -> tuple[dict[str, Watch], dict[str, str]]:
+        """Return the counts and the names of the unrevoked sources that have recently ended a day, by their ids."""
+        oldest = self.now - timedelta(seconds=limits.DEVICE_SILENT_SECONDS)
+        is_endpoint = due.place == "endpoint"
+        rows = self.devices.monitoring.read_watches(due.task, due.version, ENDPOINT if is_endpoint else "")
+        recent = (row for row in rows if row.judged_at and datetime.fromisoformat(row.judged_at) >= oldest)
+        watches, histograms = dict[str, Watch](), 0
+        for row in islice(recent, limits.MAX_POOLED_SOURCES):
+            watches[row.source] = row.watch.model_copy(update={"today": None})
+            histograms += len(row.watch.last_day.histograms) if row.watch.last_day else 0
+            if histograms >= limits.MAX_POOLED_HISTOGRAMS:
+                break
+        if is_endpoint:
+            return watches, dict.fromkeys(watches, ENDPOINT)
+        names = {row.device: row.name for row in self.devices.devices_by_id(watches) if row.revoked_at is None}
+        return {source: watches[source] for source in names}, names

@@ -1,0 +1,122 @@
+"""Build the tables of a model's results by class or by number, and the section of its worst examples."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.contracts.assessment import Assessment, WorstExample
+from edgetrain.contracts.quality import Verdict
+from edgetrain.server.reports import numbers, seen_images
+from edgetrain.server.reports.charts import draw_answers
+from edgetrain.server.reports.markup import Markup, element, table
+from edgetrain.server.reports.sections import section, shown_of
+from edgetrain.server.reports.seen_images import ShownInput
+
+WORST_TITLE: Final = "Worst examples"
+MAX_ROWS: Final = 250
+
+
+def assessment_tables(found: Assessment) -> list[Markup]:
+    """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors, as far as they are known."""
+    parts = (
+        (found.classes, _tabulate_classes),
+        (found.confusion, _tabulate_confusion),
+        (found.numbers, _tabulate_errors),
+    )
+    tables = [build(found) for rows, build in parts if rows]
+    plots = [
+        draw_answers(name, one.truths, one.answers, f"chart-answers-{number}")
+        for number, (name, one) in enumerate(found.plotted.items())
+    ]
+    if len(plots) == 1:  # its narrow table fits next to it
+        return [element("div", plots, tables, class_="charts")]
+    return [element("div", plots, class_="charts"), *tables] if plots else tables
+
+
+def title_of_examples(verdict: Verdict | None) -> str:
+    """Return the title of the section with single examples."""
+    return seen_images.TITLE if verdict is None or verdict.assessment is None else WORST_TITLE
+
+
+def worst_examples(found: Assessment, inputs: Mapping[int, ShownInput], owners: Sequence[str] = ()) -> Markup | None:
+    """Build the section of the worst examples, with the `inputs` and `owners` of their rows if known; None if there are none."""
+    if not found.worst:
+        return None
+    caption = "The test examples whose right answers the model is furthest from"
+    ending = ", as it receives them." if inputs else "."
+    lead = element("p", caption + ending, class_="lead")
+    clients = {one.row: owners[one.row] for one in found.worst if owners}
+    if files := seen_images.select_images(inputs):
+        figures = [_draw_example(one, files[one.row], clients.get(one.row)) for one in found.worst if one.row in files]
+        return section("pictures", WORST_TITLE, lead, element("div", figures, class_="charts seen"))
+    cells = {row: one for row, one in inputs.items() if not isinstance(one, bytes)}
+    every = [*next(iter(cells.values()), ())]
+    names = every[:MAX_ROWS]
+    rows = [
+        [
+            clients.get(one.row, f"{one.row:,}"),
+            one.truth,
+            element("strong", one.answer),
+            *(cells.get(one.row, {}).get(name) for name in names),
+        ]
+        for one in found.worst
+    ]
+    columns = ["client" if clients else "row of the test set", "correct", "answer", *names]
+    title = "The worst first"
+    if names != every:
+        title += f", with {len(names)} of {len(every):,} columns"
+    return section("pictures", WORST_TITLE, lead, element("div", table(title, columns, rows), class_="inputs"))
+
+
+def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Markup:
+    side, label = seen_images.SIDE, f"Test image {example.row}"
+    image = element("image", href=seen_images.embed_png(file), width=side, height=side)
+    drawing = element("svg", image, viewBox=f"0 0 {side} {side}", role="img", aria_label=label, class_="example")
+    caption = ["Correct: ", example.truth, element("br"), "Answer: ", element("strong", example.answer)]
+    caption += [element("br"), "Client: ", client] if client else []
+    return element("figure", drawing, element("figcaption", caption))
+
+
+def _tabulate_classes(found: Assessment) -> Markup:
+    def share(value: float | None) -> str:
+        return "-" if value is None else numbers.percent(value)
+
+    rows = [
+        [name, f"{one.examples:,}", share(one.recall), share(one.precision), f"{one.answers:,}"]
+        for name, one in [*found.classes.items()][:MAX_ROWS]
+    ]
+    caption = "Results by class, the weakest first" + shown_of(len(found.classes), MAX_ROWS)
+    return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
+
+
+def _tabulate_confusion(found: Assessment) -> Markup:
+    names = [*dict.fromkeys([*found.confusion, *found.classes])]
+
+    def cell(truth: str, answer: str) -> Markup | str:
+        count = found.confusion.get(truth, {}).get(answer)
+        return "0" if count is None else element("strong" if truth == answer else "em", f"{count:,}")
+
+    rows = [[truth, *(cell(truth, answer) for answer in names)] for truth in found.confusion]
+    caption = "Confusion matrix: the answers (columns) for each correct class (rows)"
+    return element(
+        "div", table(caption, ["correct", *names], rows, numbers=range(1, len(names) + 1)), class_="confusion"
+    )
+
+
+def _tabulate_errors(found: Assessment) -> Markup:
+    columns = [
+        "number",
+        "mean",
+        "standard deviation",
+        "RMSE",
+        "mean error",
+        "mean absolute error",
+        "9 of 10 errors within",
+    ]
+    rows = [
+        [name, *map(numbers.plain, (one.mean, one.deviation, one.rmse, one.bias, one.mae, one.p90))]
+        for name, one in [*found.numbers.items()][:MAX_ROWS]
+    ]
+    caption = "Errors of each number" + shown_of(len(found.numbers), MAX_ROWS)
+    if len(rows) == 1:  # as a column, it fits on a phone
+        columns, *rows = ([*pair] for pair in zip(columns, rows[0], strict=True))
+    return table(caption, columns, rows, numbers=range(1, len(columns)))

@@ -1,0 +1,108 @@
+"""Draw stacked bars as inline SVG: accepted updates, and above them, hatched, refused ones."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import ceil
+from typing import Final
+
+from edgetrain.server.reports.charts import (
+    BOTTOM,
+    HEIGHT,
+    RIGHT,
+    TOP,
+    WIDTH,
+    Scale,
+    figure,
+    key_item,
+    label_ticks,
+    measure_margin,
+    ticks,
+    value_axis,
+)
+from edgetrain.server.reports.markup import Markup, element
+
+#: With more bars than this a line would show the same.
+MAX_BARS: Final = 100
+
+
+@dataclass(frozen=True, kw_only=True)
+class Bars:
+    """A bar chart with one bar for each pair of `values` (accepted, refused), in this order."""
+
+    title: str
+    description: str
+    values: Sequence[tuple[int, int]]
+    x_title: str
+    names: tuple[str, str] = ("accepted", "refused")
+
+
+def draw_bars(bars: Bars, identity: str) -> Markup:
+    """Draw the chart with its name, description and key; `identity` must be unique on the page."""
+    if not bars.values:
+        return element("p", "There are no data yet.", class_="note")
+    marks = whole_ticks(max(sum(parts) for parts in bars.values))
+    y = Scale(marks[0], marks[-1], HEIGHT - BOTTOM, TOP)
+    labels = label_ticks(marks)
+    x = Scale(0, len(bars.values), measure_margin(labels), WIDTH - RIGHT)
+    room = (x.stop - x.start) / len(bars.values)
+    parts = [
+        _hatch(identity),
+        value_axis(x, y, labels, bars.x_title),
+        [_bar(x.start + index * room, room, parts, y, identity) for index, parts in enumerate(bars.values)],
+    ]
+    return figure(bars.title, bars.description, identity, parts, _key(bars, identity))
+
+
+def whole_ticks(high: int) -> list[float]:
+    """Return whole numbers from 0 to at least `high`, and to at least 1."""
+    high = max(1, high)
+    step = max(1, ceil(ticks(0.0, float(high))[1]))
+    return [float(value) for value in range(0, high + step, step)]
+
+
+def _hatch(identity: str) -> Markup:
+    stripe = element("path", d="M-1 1l2 -2M0 6l6 -6M5 7l2 -2", class_="stripe")
+    pattern = element("pattern", stripe, id=f"{identity}-hatch", width=6, height=6, patternUnits="userSpaceOnUse")
+    return element("defs", pattern)
+
+
+def _bar(left: float, room: float, values: tuple[int, int], y: Scale, identity: str) -> Markup:
+    added, refused = values
+    gap = min(2.0, room / 5)
+    place = {"x": round(left + gap / 2, 2), "width": round(room - gap, 2)}
+    low, middle, high = (y.at(value) for value in (0.0, float(added), float(added + refused)))
+    return element(
+        "g",
+        element("rect", **place, y=middle, height=round(low - middle, 1), class_="bar") if added else None,
+        element(
+            "rect", **place, y=high, height=round(middle - high, 1), class_="refused", fill=f"url(#{identity}-hatch)"
+        )
+        if refused
+        else None,
+    )
+
+
+def _key(bars: Bars, identity: str) -> list[Markup]:
+    fills = (("bar", None), ("refused", f"url(#{identity}-hatch)"))
+    return [
+        key_item(element("rect", x=1, y=1, width=32, height=12, class_=kind, fill=fill), name)
+        for (kind, fill), name in zip(fills, bars.names, strict=True)
+        if kind == "bar" or any(refused for _, refused in bars.values)
+    ]
+
+
+def draw_shares(shares: Sequence[float | None]) -> Markup:
+    """Draw one bar below the other. The numbers are shown next to them."""
+    bars = [
+        element("rect", y=7 * number, width=round(100 * share, 1), height=6, class_=f"share-{number}")
+        for number, share in enumerate(shares)
+        if share is not None
+    ]
+    return element(
+        "svg",
+        bars,
+        viewBox=f"0 0 100 {7 * len(shares) - 1}",
+        preserveAspectRatio="none",
+        aria_hidden="true",
+        class_="shares",
+    )

@@ -1,0 +1,103 @@
+"""Show what federating is worth: its table and its conclusion, as text and as a section of the report."""
+
+from typing import Final
+
+from edgetrain.common.text.figures import counted, format_metric
+from edgetrain.contracts.baselines import Baseline, Baselines
+from edgetrain.server.reports.markup import Markup, element, table
+from edgetrain.server.reports.sections import section
+from edgetrain.server.reports.work import command
+
+TITLE: Final = "What federating is worth"
+#: A row's field -> its heading, and the conclusion if it is better than the run, worse, or similar.
+ROWS: Final = {
+    "pooled": (
+        "all data in one place",
+        "pooling the data would give a better model",
+        "pooling the data gave a worse model",
+        "federating is about as good as pooling the data",
+    ),
+    "federated": ("federated",),
+    "alone": (
+        "each client alone",
+        "clients do better alone",
+        "clients gain by federating",
+        "clients do about as well alone",
+    ),
+    "new_client": (
+        "a new client",
+        "new clients do better than known ones",
+        "the model is worse for new clients",
+        "the model is about as good for new clients",
+    ),
+}
+
+
+def conclude(baselines: Baselines) -> str:
+    """Return the sentence that follows from the rows."""
+    clauses, unclear = [], []
+    for name, (heading, *words) in ROWS.items():
+        if (outcome := getattr(baselines, name).outcome) == "unclear":
+            unclear.append(heading)
+        elif getattr(baselines, name).is_due_to_size:
+            clauses.append("with fewer clients the model is worse for new and known ones, so more data may help")
+        elif outcome is not None:
+            clauses.append(words[("better", "worse", "similar").index(outcome)])
+    if unclear:
+        clauses.append(f"chance can explain the difference for {' and for '.join(unclear)}")
+    return f"{'; '.join(clauses).capitalize()}." if clauses else "Nothing could be compared with this run."
+
+
+def list_lines(baselines: Baselines) -> list[str]:
+    """Return the lines for a terminal."""
+    rows = _list_cells(baselines)
+    first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
+    return [
+        f"{TITLE}:",
+        *(f"  {way:<{first}}  {own:>{second}}  {run:>{third}}  {about}" for way, own, run, about in rows),
+        baselines.conclusion,
+        *baselines.caveats,
+        *(line for advice in baselines.advice for line in (advice.text, f"  {advice.command}")),
+    ]
+
+
+def build_section(baselines: Baselines | None) -> Markup | None:
+    """Build the report's section; None without baselines."""
+    if baselines is None:
+        return None
+    columns, *rows = _list_cells(baselines)
+    return section(
+        "worth",
+        TITLE,
+        element("p", baselines.conclusion, class_="lead"),
+        table("Each way to train, and this run on the same test examples", columns, rows, numbers=(1, 2)),
+        [element("p", caveat, class_="note") for caveat in baselines.caveats],
+        [(element("p", advice.text), command(advice.command)) for advice in baselines.advice],
+    )
+
+
+def _list_cells(baselines: Baselines) -> list[tuple[str, ...]]:
+    """Return the table's headings and its rows."""
+    metric = baselines.metric
+    rows: list[tuple[str, ...]] = [("training", metric, "this run", "tested on")]
+    for name, (heading, *_) in ROWS.items():
+        row: Baseline = getattr(baselines, name)
+        figures = (format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated))
+        personal = ""
+        if name == "federated" and baselines.is_personal:
+            personal = ", personal models"
+        rows.append((heading + personal, *figures, _describe_test(row, baselines.clients)))
+    return rows
+
+
+def _describe_test(row: Baseline, clients: int) -> str:
+    if row.reason is not None:
+        return f"not measured: {row.reason}"
+    words = counted(row.examples, "example")
+    if row.clients:
+        words += (
+            f" of {len(row.clients)} of the {clients:,} clients"
+            if len(row.clients) < clients
+            else f" of all {clients} clients"
+        )
+    return words if row.gaining is None else f"{words}; federating helps {row.gaining} and hurts {row.losing}"

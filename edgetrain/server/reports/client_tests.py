@@ -1,0 +1,170 @@
+"""Build the report's section with the results by client: those of the published model, and the course of global and own models."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.common.text.figures import name_metric
+from edgetrain.contracts import MetricSpread, metric_of
+from edgetrain.contracts.assessment import ClientResult, ClientResults
+from edgetrain.contracts.quality import Verdict
+from edgetrain.server.history.facts import RoundFacts
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.bars import draw_shares
+from edgetrain.server.reports.charts import Band, Chart, Line, draw, thinned
+from edgetrain.server.reports.markup import Markup, element, folded, table
+from edgetrain.server.reports.sections import MAX_ROUNDS, section, shown_of
+
+TITLE: Final = "Results by client"
+#: The clients that are shown without being asked for.
+FIRST_CLIENTS: Final = 10
+#: Below this, a client's result is uncertain.
+MIN_EXAMPLES: Final = 10
+WITHHELD: Final = (
+    "A stored report does not rank the clients. The run's page in the console does, and so does this report:"
+)
+PERSONAL = " Each client also has a model of its own; the charts with bands are those of the global model."
+
+
+def results_by_client(
+    verdict: Verdict | None, rounds: Sequence[RoundFacts] = (), command: Markup | None = None
+) -> Markup | None:
+    """Build the section; None if no client was measured. A `command` that writes the ranking takes its place."""
+    found, parts = None if verdict is None else verdict.by_client, list[object]()
+    if found is not None:
+        parts += _describe_ranking(found) if command is None else [element("p", WITHHELD, class_="lead"), command]
+    if measured := [round_ for round_ in rounds if round_.spread]:
+        parts += [element("h3", "Round by round") if parts else None, *_describe_rounds(measured)]
+    return section("clients", TITLE, *parts) if parts else None
+
+
+def _describe_ranking(found: ClientResults) -> list[object]:
+    low, middle, high = (numbers.metric(found.metric, value) for value in (found.p10, found.p50, found.p90))
+    lead = f"On their own test examples, the {found.clients:,} clients have a median {name_metric(found.metric)} of {middle}."
+    first, rest = found.weakest[:FIRST_CLIENTS], found.weakest[FIRST_CLIENTS:]
+    if rest:
+        lead += f" Eight of ten are between {low} and {high}."
+    if any(one.examples < MIN_EXAMPLES for one in first):
+        lead += f" A result on fewer than {MIN_EXAMPLES} examples is uncertain."
+    others = f"The {'other' if len(found.weakest) == found.clients else 'next'} {numbers.counted(len(rest), 'client')}"
+    return [
+        element("p", lead, class_="lead"),
+        _tabulate_clients("The weakest first", found, first),
+        folded(others, _tabulate_clients(f"From rank {FIRST_CLIENTS + 1} on", found, rest)) if rest else None,
+    ]
+
+
+def _tabulate_clients(caption: str, found: ClientResults, clients: Sequence[ClientResult]) -> Markup:
+    largest = max(one.value for one in found.weakest)
+    full = largest if metric_of(found.metric).is_error and largest > 0 else max(largest, 1)
+    has_bias = clients[0].bias is not None
+    rows = [
+        [
+            one.client,
+            f"{one.examples:,}",
+            [numbers.metric(found.metric, one.value), draw_shares([max(one.value, 0) / full])],
+            *([numbers.plain(one.bias)] if has_bias else []),
+        ]
+        for one in clients
+    ]
+    columns = ["client", "examples", name_metric(found.metric)]
+    if has_bias:
+        columns.append("mean error")
+    return element("div", table(caption, columns, rows, numbers=range(1, 4)), class_="ranking")
+
+
+def _describe_rounds(measured: Sequence[RoundFacts]) -> list[object]:
+    """Build the charts and tables of the clients that were measured after each round."""
+    last = measured[-1]
+    metrics = numbers.metrics_in([last.spread])
+    charts = [
+        draw(_personal_chart(name, measured), f"chart-personal-{index}")
+        for index, name in enumerate(metrics)
+        if name in last.personal_spread
+    ]
+    charts += [draw(_spread_chart(name, measured), f"chart-spread-{index}") for index, name in enumerate(metrics)]
+    columns = [
+        "metric",
+        "mean",
+        "weighted mean",
+        "10th percentile",
+        "median",
+        "90th percentile",
+        "worst",
+        "worst client",
+    ]
+    clients = numbers.counted(max(spread.clients + spread.undefined for spread in last.spread.values()), "client")
+    return [
+        element(
+            "p",
+            f"Measured on the clients' own test sets: the same {clients} after every round. A mean hides clients with bad results, "
+            "so the band shows the range of eight out of ten clients." + (PERSONAL if last.personal_spread else ""),
+            class_="lead",
+        ),
+        element("div", charts, class_="charts"),
+        table(
+            f"After round {last.number}, over {clients}",
+            columns,
+            [row for name in metrics for row in _rows(name, last)],
+            numbers=range(1, 7),
+        ),
+        [folded(f"{metric_of(name).title} over clients (table)", _spread_table(name, measured)) for name in metrics],
+    ]
+
+
+def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
+    spreads = [(round_.number, round_.spread[name]) for round_ in rounds if name in round_.spread]
+    _, last = spreads[-1]
+    return Chart(
+        title=f"{metric_of(name).title} over clients",
+        description=f"{name} on the clients' own test sets after each round: the median, the band from the 10th to the 90th percentile, "
+        "and the worst client. "
+        f"At the end, the median is {numbers.metric(name, last.p50)}, the 10th percentile "
+        f"{numbers.metric(name, last.p10)}, the 90th {numbers.metric(name, last.p90)}, the worst {numbers.metric(name, last.worst)}.",
+        lines=[
+            Line("median", [(number, spread.p50) for number, spread in spreads]),
+            Line("worst client", [(number, spread.worst) for number, spread in spreads]),
+        ],
+        bands=[Band("10th to 90th percentile", [(number, spread.p10, spread.p90) for number, spread in spreads])],
+        percent=metric_of(name).is_share,
+    )
+
+
+def _personal_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
+    own = [(round_.number, round_.personal_spread[name].mean) for round_ in rounds if name in round_.personal_spread]
+    shared = [(round_.number, round_.spread[name].mean) for round_ in rounds if name in round_.spread]
+    return Chart(
+        title=f"{metric_of(name).title} of own models",
+        description=f"The mean {name} over the clients after each round. At the end, it is {numbers.metric(name, own[-1][1])} with their "
+        f"own models, and {numbers.metric(name, shared[-1][1])} with the global one.",
+        lines=[Line("own models", own), Line("global model", shared)],
+        percent=metric_of(name).is_share,
+    )
+
+
+def _rows(name: str, round_: RoundFacts) -> list[list[object]]:
+    if name not in round_.personal_spread:
+        return [_spread_row(name, round_.spread[name])]
+    return [
+        _spread_row(name, round_.personal_spread[name], ", own models"),
+        _spread_row(name, round_.spread[name], ", global model"),
+    ]
+
+
+def _spread_row(name: str, spread: MetricSpread, whose: str = "") -> list[object]:
+    values = (spread.mean, spread.weighted_mean, spread.p10, spread.p50, spread.p90, spread.worst)
+    left_out = f" (undefined for {numbers.counted(spread.undefined, 'client')})" if spread.undefined else ""
+    return [name + whose + left_out, *(numbers.metric(name, value) for value in values), spread.worst_client]
+
+
+def _spread_table(name: str, rounds: Sequence[RoundFacts]) -> Markup:
+    columns = ["round", "10th percentile", "median", "90th percentile", "worst", "worst client"]
+    rows = [
+        [
+            round_.number,
+            *(numbers.metric(name, value) for value in (spread.p10, spread.p50, spread.p90, spread.worst)),
+            spread.worst_client,
+        ]
+        for round_ in thinned(rounds, MAX_ROUNDS)
+        if (spread := round_.spread.get(name)) is not None
+    ]
+    return table(f"{name} over clients{shown_of(len(rounds), MAX_ROUNDS)}", columns, rows, numbers=range(5))

@@ -1,0 +1,34 @@
+"""Find the settings in which runs differ, for the report that compares them and for the console."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from edgetrain.contracts import RunRecord
+from edgetrain.server.history.redaction import redact_record
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.work import pairs
+
+
+def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dict[str, dict[str, str]]:
+    """Return each setting that differs, with its value by run. Without `names_clients`, sites and cohorts are only counted."""
+    # Earlier releases did not record which settings a trainer uses. With such a run, all settings are compared.
+    only_used = all(run.trainer is None or run.trainer_settings is not None for run in runs)
+    settings = {run.run_id: dict(pairs(_settings(redact_record(run), names_clients, only_used))) for run in runs}
+    names = dict.fromkeys(name for values in settings.values() for name in values)
+    return {
+        name: {run_id: values[name] for run_id, values in settings.items() if name in values}
+        for name in names
+        if len({values.get(name) for values in settings.values()}) > 1
+    }
+
+
+def _settings(run: RunRecord, names_clients: bool, only_used: bool) -> dict[str, Any]:
+    run_input = run.input.model_dump(mode="json", exclude={"client", "run_id"})
+    for name, noun in () if names_clients else (("sites", "site"), ("cohorts", "cohort")):
+        if run_input.get(name):
+            run_input[name] = numbers.counted(len(run_input[name]), noun)
+    made_of = {"data": run.dataset_id, "program": run.program_id, "code": run.code_version}
+    client = (
+        run.trainer_settings if only_used and run.trainer_settings is not None else run.client.model_dump(mode="json")
+    )
+    return {**run_input, "client": client, **made_of}

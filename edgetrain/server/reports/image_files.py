@@ -1,0 +1,90 @@
+"""Read the inputs of the examples that a report shows from a data set's samples: images, rows of tables, text and numbers."""
+
+from math import prod
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import TABLE_COLUMNS, DataIndex, ScoredModel, TaskSpec
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import RunQuality
+from edgetrain.federated.headers import SAFETENSORS_NAME, read_header
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.decoding import decode_row, format_input
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.reports.png import png
+from edgetrain.server.reports.seen_images import ShownInput
+from edgetrain.storage.base import ObjectStore
+
+#: Larger images are embedded at half their size, or less.
+MAX_PIXELS: Final = 400
+#: An array with a shorter side is not an image.
+MIN_PIXELS: Final = 8
+#: Of inputs without names.
+MAX_NUMBERS: Final = 12
+CHANNELS: Final = 3
+TYPES: Final = {stored: name for name, stored in SAFETENSORS_NAME.items()}
+
+
+def read_inputs(
+    store: ObjectStore, index: DataIndex, spec: TaskSpec | None, results: RunQuality | ScoredModel
+) -> dict[int, ShownInput]:
+    """Return the inputs of a model's worst examples by their rows, read by ranges; none if the file is missing or has other content."""
+    worst = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
+    file = index.test if results.images_of == "test" else index.validation
+    stored = store.find(file.key) if worst and file is not None else None
+    if stored is None:
+        return {}
+    source = store.open(stored.key, version_id=stored.version_id, size=stored.size)
+    x = next((tensor for tensor in read_header(source).tensors if tensor.name == "x"), None)
+    if x is None or x.dtype not in TYPES:
+        return {}
+    inputs, kind = {}, np.dtype(TYPES[x.dtype])
+    for row in (one.row for one in worst if one.row < x.shape[0]):
+        body = bytearray(prod(x.shape[1:]) * kind.itemsize)
+        source.read_into(x.begin + row * len(body), memoryview(body))
+        inputs[row] = describe_input(np.frombuffer(body, kind).reshape(x.shape[1:]), index, spec)
+    return inputs
+
+
+def images_of(data: ObjectStore, facts: RunFacts) -> dict[int, ShownInput]:
+    """Read the inputs of a run's worst examples. The report that a run stores has none, so it outlasts the erasure of a client."""
+    worst = facts.quality
+    return {} if worst is None else read_inputs(data, facts.data, facts.spec, worst)
+
+
+def describe_input(example: Array, index: DataIndex, spec: TaskSpec | None) -> ShownInput:
+    """Return an example as a PNG, or as texts by the names of its columns."""
+    known, flat = {} if spec is None else spec.preprocessing, example.ravel()
+    if (pixels := _find_pixels(example, is_drawing="ink" in known)) is not None:
+        return png(_reduced(pixels))
+    if TABLE_COLUMNS in known and (columns := Columns.of_json(known[TABLE_COLUMNS])).width == len(flat):
+        return decode_row(columns, flat)
+    if spec is not None and len({*index.columns} - {""}) == len(flat):
+        return decode_row(Columns(*map(Number, index.columns)), flat)
+    if isinstance(alphabet := known.get("characters"), str) and 0 <= flat.min() <= flat.max() < len(alphabet):
+        return {"text": "".join(alphabet[int(code)] for code in flat).replace("\n", " ")}
+    more = f", and {len(flat) - MAX_NUMBERS:,} more" if len(flat) > MAX_NUMBERS else ""
+    return {"numbers": ", ".join(map(format_input, flat[:MAX_NUMBERS])) + more}
+
+
+def _find_pixels(example: Array, *, is_drawing: bool) -> npt.NDArray[np.uint8] | None:
+    """Return an image in red, green and blue, or None for other examples. Numbers other than bytes get the full contrast."""
+    image = np.atleast_3d(example) if is_drawing else example
+    if image.ndim != CHANNELS or image.shape[-1] not in (1, CHANNELS):
+        return None
+    if image.dtype != np.uint8:
+        if min(image.shape[:2]) < MIN_PIXELS:
+            return None
+        image = ((image - image.min()) / (np.ptp(image) or 1) * 255).round()
+    return np.broadcast_to(image.astype(np.uint8), (*image.shape[:2], CHANNELS))
+
+
+def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
+    """Return an image with at most MAX_PIXELS on each side, as the means of squares of pixels."""
+    step = min(-(-max(rgb.shape[:2]) // MAX_PIXELS), *rgb.shape[:2])
+    height, width = (side // step for side in rgb.shape[:2])
+    squares = rgb[: height * step, : width * step].reshape(height, step, width, step, CHANNELS)
+    return np.asarray(squares.mean((1, 3)).round(), np.uint8)

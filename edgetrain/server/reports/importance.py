@@ -1,0 +1,31 @@
+"""Build the section on the columns that a forest relies on."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.markup import Markup, element, table
+from edgetrain.server.reports.sections import section
+
+TITLE: Final = "Which columns matter"
+MEANING: Final = (
+    "A column's share is how much its splits have lowered the training loss. It does not show a cause: similar columns divide "
+    "their share, and a column with many values gets some by chance."
+)
+
+
+def build_section(shares: Mapping[str, float] | None) -> Markup | None:
+    """Build it from the largest shares of the gain; None for a model without splits."""
+    if not shares or not (largest := max(shares.values())):
+        return None
+
+    def draw_bar(share: float) -> Markup:
+        bar = element("rect", width=round(100 * share / largest, 1), height=10, class_="share-0")
+        return element("svg", bar, viewBox="0 0 100 10", aria_hidden="true", class_="shares")
+
+    ranked = sorted(shares.items(), key=lambda entry: -entry[1])
+    rows: list[list[str | Markup]] = [[name, numbers.percent(share), draw_bar(share)] for name, share in ranked]
+    if (rest := round(1 - sum(shares.values()), 3)) > 0:
+        rows.append([element("em", "all others"), numbers.percent(rest), ""])
+    listing = table("Columns by the gain of their splits", ["column", "share", "relative size"], rows, numbers=(1,))
+    return section("importance", TITLE, element("p", MEANING, class_="lead"), listing)

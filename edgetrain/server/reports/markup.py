@@ -1,0 +1,94 @@
+"""Build HTML and SVG from elements. All text is escaped unless it is `Markup`, so input cannot become markup."""
+
+import html
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from edgetrain.common.text.printable import printable
+
+VOID: Final = frozenset({"meta", "br", "hr", "col"})
+Child = object
+Attribute = str | float | bool | None
+
+
+class Markup(str):
+    """Text that is already markup."""
+
+    __slots__ = ()
+
+
+def escaped(text: object) -> Markup:
+    """Escape text for elements and attributes; characters that documents may not contain become replacement characters."""
+    return text if isinstance(text, Markup) else Markup(html.escape(printable(str(text))))
+
+
+def element(tag: str, *children: Child, **attributes: Attribute) -> Markup:
+    """Build an element. Children that are None are left out; lists are flattened.
+
+    `class_` becomes class and `aria_label` aria-label; an attribute that is None or False is left out, True has no value. SVG's attributes
+    keep their capitals.
+    """
+    written = "".join(_attribute(name, value) for name, value in attributes.items())
+    if tag in VOID:
+        return Markup(f"<{tag}{written}>")
+    return Markup(f"<{tag}{written}>{joined(children)}</{tag}>")
+
+
+def joined(children: Iterable[Child], between: str = "") -> Markup:
+    """Join children into one piece of markup."""
+    parts = []
+    for child in children:
+        if isinstance(child, list | tuple):
+            parts.append(joined(child))
+        elif child is not None:
+            parts.append(escaped(child))
+    return Markup(between.join(parts))
+
+
+def _attribute(name: str, value: Attribute) -> str:
+    if value is None or value is False:
+        return ""
+    spelled = name.rstrip("_").replace("_", "-")
+    return f" {spelled}" if value is True else f' {spelled}="{escaped(value)}"'
+
+
+def table(
+    caption: str, columns: Sequence[str], rows: Iterable[Sequence[Child]], *, numbers: Iterable[int] = ()
+) -> Markup:
+    """Build a table that scrolls by itself and can be reached by keyboard.
+
+    The first cell of a row is its heading; `numbers` are columns.
+    """
+    right = set(numbers)
+
+    def of(index: int) -> str | None:
+        return "number" if index in right else None
+
+    head = element("tr", [element("th", name, scope="col", class_=of(index)) for index, name in enumerate(columns)])
+    body = [
+        element(
+            "tr",
+            [
+                element("th", cell, scope="row", class_=of(index))
+                if index == 0
+                else element("td", cell, class_=of(index))
+                for index, cell in enumerate(row)
+            ],
+        )
+        for row in rows
+    ]
+    drawn = element("table", element("caption", caption), element("thead", head), element("tbody", body))
+    return element("div", drawn, class_="scroller", tabindex=0, role="region", aria_label=caption)
+
+
+def facts_list(pairs: Iterable[tuple[str, Child]]) -> Markup:
+    """Build a list of terms with their values; a value of None is left out."""
+    known = [(term, value) for term, value in pairs if value is not None]
+    return element(
+        "dl", [element("div", element("dt", term), element("dd", value)) for term, value in known], class_="facts"
+    )
+
+
+def folded(summary: str, *children: Child) -> Markup:
+    """Build a section that the reader can open; it needs no script."""
+    return element("details", element("summary", summary), *children)

@@ -1,0 +1,82 @@
+"""Format numbers for readers."""
+
+import re
+from collections.abc import Iterable, Mapping
+from math import floor, log10
+from typing import Final
+
+from edgetrain.common.text.figures import counted as counted
+from edgetrain.common.text.figures import format_metric
+from edgetrain.common.text.figures import plain as plain
+from edgetrain.contracts import metric_of
+from edgetrain.contracts.metrics import noise_words
+
+UNITS: Final = ("kB", "MB", "GB", "TB")
+
+
+def exact(value: float) -> str:
+    """Format a number as a user would type it."""
+    return repr(value) if isinstance(value, int) or not float(value).is_integer() else repr(int(value))
+
+
+def keep_numbers_whole(text: str) -> str:
+    """Return the text so that no line ends before a per cent sign, or within an exponent."""
+    return re.sub(r"(?<=\.\d\de)-(?=\d)", "\u2011", text).replace(" %", "\u00a0%")
+
+
+def metric(name: str, value: float | None, deviation: float | None = None) -> str:
+    """Format a metric's value: a fraction in percent, anything else as a number. `deviation` is that of a fraction's noise."""
+    if value is None:
+        return "-"
+    return keep_numbers_whole(format_metric(name, value)) + noise_words(deviation if metric_of(name).is_share else None)
+
+
+def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
+    """Return the names of all metrics that occur: the task's own first and in its order, the loss last."""
+    names = dict.fromkeys(name for metrics in scored for name in metrics)
+    return sorted(names, key=lambda name: name == "loss")
+
+
+def difference(name: str, new: float, old: float) -> str:
+    """Format the change of a metric with its sign; fractions in percentage points."""
+    change = new - old
+    if metric_of(name).is_share:
+        return f"{100 * change:+.1f} points"
+    return f"{'-' if change < 0 else '+'}{plain(abs(change))}"
+
+
+def percent(share: float) -> str:
+    """Format 0.9 as 90.0 %, without a line break."""
+    return f"{100 * share:.1f}\u00a0%"
+
+
+def size(count: float) -> str:
+    """Format bytes with a suitable unit."""
+    if abs(count) < 1000:
+        return f"{count:.0f} B"
+    power = min(int(log10(abs(count)) // 3), len(UNITS))
+    return f"{count / 1000**power:.1f} {UNITS[power - 1]}"
+
+
+def duration(seconds: float) -> str:
+    """Format a duration in seconds, minutes or hours."""
+    if seconds < 100:
+        return f"{seconds:.1f} s"
+    if seconds < 6000:
+        return f"{seconds / 60:.1f} min"
+    return f"{seconds / 3600:.1f} h"
+
+
+def dollars(amount: float) -> str:
+    """Format dollars to the cent, smaller amounts with two significant digits."""
+    if amount == 0:
+        return "$0"
+    if amount >= 1:
+        return f"${amount:,.2f}"
+    return f"${amount:.{1 - floor(log10(amount))}f}"
+
+
+def price(amount: float) -> str:
+    """Format a price with all its digits, and at least two decimals."""
+    written = f"${amount:.10f}".rstrip("0")
+    return written if len(written.partition(".")[2]) > 2 else f"${amount:.2f}"

@@ -1,0 +1,266 @@
+"""Build one run's report as a self-contained HTML file without scripts or requests."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from edgetrain import __version__
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.baselines import Baselines
+from edgetrain.contracts.metrics import heading_of, noise_words
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.federated.privacy.conditions import AS_DECLARED
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.history.redaction import redact_run
+from edgetrain.server.reports import baselines, client_tests, importance, numbers, sections, seen_images, verdict, work
+from edgetrain.server.reports.assessment import title_of_examples, worst_examples
+from edgetrain.server.reports.costs import bytes_out_of_clients, cost_of
+from edgetrain.server.reports.devices import device_metrics
+from edgetrain.server.reports.markup import Markup, element
+from edgetrain.server.reports.privacy import drawn_clients, privacy
+from edgetrain.server.reports.reproduce import evaluate_command
+from edgetrain.server.reports.seen_images import ShownInput, select_images
+from edgetrain.server.reports.sites import sites
+from edgetrain.server.reports.style import STYLE, policy
+
+CONTENTS: Final = {
+    "verdict": verdict.TITLE,
+    "worth": baselines.TITLE,
+    "clients": client_tests.TITLE,
+    "importance": importance.TITLE,
+    "learning": "Training results",
+    "pictures": seen_images.TITLE,
+    "privacy": "Privacy",
+    "sites": "Sites",
+    "devices": "Devices' metrics",
+    "participation": "Participation",
+    "refused": "Refused updates",
+    "steps": "Time and data transfer",
+    "cost": "Cost",
+    "settings": "Settings",
+    "lineage": "Origin",
+    "again": "Reproduce",
+}
+HTML: Final = "text/html; charset=utf-8"
+GOOD, BAD, ODD = "good", "bad", "odd"
+
+
+def report(facts: RunFacts, images: Mapping[int, ShownInput] | None = None, *, worth: Baselines | None = None) -> str:
+    """Return the file's text. All names and texts from outside are escaped.
+
+    `pictures` are the inputs of the worst examples. Without them, it is a report to store: it has nothing that an erasure must remove.
+    """
+    facts = redact_run(facts)
+    if facts.record.input.is_evaluation:
+        return _report_evaluation(facts, images)
+    cost, is_plain = cost_of(facts), not facts.is_private
+    body = [
+        _how_good(facts, images),
+        None if facts.record.is_protected else baselines.build_section(worth),
+        _results_by_client(facts, images),
+        importance.build_section(facts.importance),
+        sections.learning(facts),
+        _images(facts, images),
+        privacy(facts),
+        sites(facts),
+        device_metrics(facts),
+        sections.participation(facts) if is_plain else drawn_clients(facts),
+        sections.refusals(facts) if is_plain else None,
+        work.steps(facts) if is_plain else None,
+        work.money(cost) if is_plain else None,
+        work.settings(facts),
+        work.lineage(facts),
+        work.again(facts),
+    ]
+    absent = {name for name, part in zip(CONTENTS, body, strict=True) if part is None}
+    titles = CONTENTS | {"pictures": title_of_examples(facts.verdict)}
+    present = {name: title for name, title in titles.items() if name not in absent}
+    heading = [
+        element("h1", f"Run {facts.run_id}"),
+        element("p", f"{facts.spec.title}: {_strategy(facts)}", class_="lead"),
+        element("ul", badges(facts), class_="badges"),
+        _failure(facts),
+        _note_deletion(facts),
+        verdict.warning(facts.verdict),
+        figures(_figures(facts, cost.dollars)),
+    ]
+    return document(f"Run {facts.run_id}", heading, present, body, has_images=bool(select_images(images or {})))
+
+
+def _note_deletion(facts: RunFacts) -> Markup | None:
+    if (deleted_at := facts.row.deleted_at) is None:
+        return None
+    words = (
+        f"This run was deleted on {deleted_at[:10]}. Only its records are left, so it cannot be resumed or verified."
+    )
+    return element("p", words, class_="note")
+
+
+def _report_evaluation(facts: RunFacts, images: Mapping[int, ShownInput] | None) -> str:
+    """Return the report of a run without rounds."""
+    given, found = facts.record.input, facts.evaluation
+    where = f"on {numbers.counted(given.devices, 'device')}" if given.devices else "on the imported test set"
+    where = f"at {', '.join(given.sites)}" if given.sites else where
+    started = facts.record.created_at[:19].replace("T", " ")
+    heading = [
+        element("h1", f"Run {facts.run_id}"),
+        element(
+            "p",
+            f"{facts.spec.title}: version {given.base_version}, measured {where}, started {started} UTC",
+            class_="lead",
+        ),
+        element("ul", badges(facts), class_="badges"),
+        _failure(facts),
+        _note_deletion(facts),
+        verdict.warning(facts.verdict),
+    ]
+    if found is not None:
+        noise = noise_words(found.metrics_deviation)
+        heading += [
+            figures(
+                (heading_of(name, facts.client_means), numbers.metric(name, found.metrics[name]), noise)
+                for name in numbers.metrics_in([found.metrics])
+            ),
+            *(element("p", f"{note}.", class_="note") for note in found.notes),
+        ]
+    again = sections.section("again", "Measure again", work.command(evaluate_command(given)))
+    parts = {
+        "verdict": _how_good(facts, images),
+        "clients": _results_by_client(facts, images),
+        "pictures": _images(facts, images),
+        "again": again,
+    }
+    titles = CONTENTS | {"pictures": title_of_examples(facts.verdict), "again": "Measure again"}
+    contents = {name: titles[name] for name, part in parts.items() if part is not None}
+    has_images = bool(select_images(images or {}))
+    return document(f"Run {facts.run_id}", heading, contents, [*parts.values()], has_images=has_images)
+
+
+def _how_good(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
+    found = facts.verdict
+    return verdict.how_good(drop_examples(found) if found is not None and files is None else found)
+
+
+def _results_by_client(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
+    is_withheld = files is None and not facts.record.input.sites  # an erasure does not concern sites
+    command = work.command(f"edgetrain report {facts.run_id}") if is_withheld else None
+    return client_tests.results_by_client(facts.verdict, facts.rounds, command)
+
+
+def _images(facts: RunFacts, files: Mapping[int, ShownInput] | None) -> Markup | None:
+    worst = facts.quality
+    if worst is not None and isinstance(worst.quality, Assessment):
+        return (
+            None if files is None else worst_examples(worst.quality, files, facts.data.test_row_owners)
+        )  # a stored report shows no single example
+    if worst is None or not worst.pictures:
+        return None
+    if files is not None:
+        return seen_images.seen(worst.pictures, worst.images_of, select_images(files), facts.spec.labels)
+    where = f"A stored report has no images. To write one with the worst {worst.images_of} images:"
+    command = work.command(f"edgetrain report {facts.run_id}")
+    return sections.section("pictures", seen_images.TITLE, element("p", where, class_="lead"), command)
+
+
+def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_images: bool = False) -> str:
+    """Build a whole page: its head with the policy, a link that skips the contents, and the sections. Images are embedded."""
+    links = [element("li", element("a", text, href=f"#{name}")) for name, text in contents.items()]
+    head = element(
+        "head",
+        element("meta", charset="utf-8"),
+        element("meta", http_equiv="Content-Security-Policy", content=policy(has_images=has_images)),
+        element("meta", name="viewport", content="width=device-width, initial-scale=1"),
+        element("meta", name="generator", content=f"edgetrain {__version__}"),
+        element("meta", name="referrer", content="no-referrer"),
+        element("title", f"{title} - Edgetrain"),
+        Markup(f"<style>{STYLE}</style>"),
+    )
+    page = element(
+        "body",
+        element("a", "Skip to the report", href="#report", class_="skip"),
+        element("header", heading, element("nav", element("ul", links), aria_label="On this page")),
+        element("main", body, id="report", tabindex=-1),
+        element("footer", element("p", f"Written by edgetrain {__version__} from the records. Times are UTC.")),
+    )
+    return "<!DOCTYPE html>\n" + element("html", head, page, lang="en") + "\n"
+
+
+def badges(facts: RunFacts) -> list[Markup]:
+    """Return the run's status, and a warning if its data were generated."""
+    kind = {"SUCCEEDED": GOOD, "RUNNING": ODD}.get(facts.status, BAD)
+    labels = [element("li", facts.status.replace("_", " ").lower(), class_=kind)]
+    if facts.is_generated:
+        labels.append(element("li", "generated data", class_=ODD))
+    return labels
+
+
+def _strategy(facts: RunFacts) -> str:
+    run_input = facts.record.input
+    clients = f"{run_input.clients_per_round} of {len(facts.data.clients):,} clients in each round"
+    if run_input.sites:
+        clients = numbers.counted(len(run_input.sites), "site")
+    elif not run_input.functions:
+        clients = f"up to {numbers.counted(run_input.devices, 'device')} in each round"
+    local = f" with the local layers {', '.join(run_input.local_layers)}" if run_input.local_layers else ""
+    return (
+        f"{facts.record.method}{local}, {numbers.counted(len(facts.rounds), 'round')} of {run_input.rounds}, "
+        f"{clients}, "
+        f"started {facts.record.created_at[:19].replace('T', ' ')} UTC"
+    )
+
+
+def _failure(facts: RunFacts) -> Markup | None:
+    open_round = None if facts.status == "SUCCEEDED" else sections.open_round(facts)
+    if facts.error is None:
+        return open_round
+    return element(
+        "div",
+        element("p", element("strong", facts.error), ": ", facts.cause or "it ended without an error message"),
+        open_round,
+        class_="alert",
+    )
+
+
+def figures(shown: Iterable[tuple[str, str, str]]) -> Markup:
+    """Build the key figures: each has a term, a value, and a short remark."""
+    return element(
+        "dl",
+        [
+            element("div", element("dt", term.replace("_", " ")), element("dd", value, element("small", beside)))
+            for term, value, beside in shown
+        ],
+        class_="figures",
+    )
+
+
+def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
+    last = facts.last
+    metrics = {} if last is None else last.metrics
+    rounds = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
+    shown = [
+        (heading_of(name, facts.client_means), numbers.metric(name, metrics[name]), rounds)
+        for name in numbers.metrics_in([metrics])
+    ]
+    taken = sum(round_.accepted for round_ in facts.rounds)
+    refused = facts.refused
+    time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")
+    cost = ("cost", numbers.dollars(dollars), "on AWS, by list prices")
+    if facts.rounds and (per_example := compute_run_example_epsilon(facts.record, facts.rounds[-1].number)) is not None:
+        note = "for each training example" if facts.record.trainer is None else AS_DECLARED
+        shown.append(("epsilon per example", f"{per_example:.3g}", note))
+    if facts.is_private:
+        loss = facts.rounds[-1].model_privacy.loss if facts.rounds and facts.rounds[-1].model_privacy else None
+        epsilon = (
+            []
+            if loss is None
+            else [("epsilon", f"{loss.epsilon:.3g}", f"{loss.cohort_epsilon:.3g} for readers of this report")]
+        )
+        return [*shown, *epsilon, time, cost]
+    return [
+        *shown,
+        ("updates accepted", f"{taken:,}", f"of {numbers.counted(len(facts.participation), 'client')}"),
+        ("updates refused", f"{len(refused):,}", sections.reasons_in_short(refused) or "none"),
+        time,
+        ("sent by clients", numbers.size(bytes_out_of_clients(facts.rounds)), "updates"),
+        cost,
+    ]

@@ -1,0 +1,112 @@
+"""Build the report's sections about a private run: its privacy loss, and who was drawn."""
+
+from edgetrain.federated.privacy.conditions import describe_example_epsilon, describe_privacy_loss
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.charts import Chart, Line, draw
+from edgetrain.server.reports.markup import Markup, element, folded, table
+from edgetrain.server.reports.sections import MAX_CLIENTS, section
+
+
+def privacy(facts: RunFacts) -> Markup | None:
+    """Build the curves of epsilon over the rounds, and its conditions. Returns None if the run is not private."""
+    if facts.record.input.example_privacy is not None and facts.rounds:
+        return _of_examples(facts, facts.record.input.example_privacy.delta)
+    settings = facts.record.input.privacy
+    if settings is None or not facts.rounds:
+        return None
+    last = facts.rounds[-1]
+    losses = [
+        (one.number, one.model_privacy.loss) for one in facts.rounds if one.model_privacy and one.model_privacy.loss
+    ]
+    text, lines = "The model has no epsilon.", []
+    if losses:
+        loss = describe_privacy_loss(losses[-1][1])
+        text = f"After round {last.number} the model has {loss}. The second applies to readers of this report."
+        lines = [
+            Line("epsilon", [(number, loss.epsilon) for number, loss in losses]),
+            Line("cohort known", [(number, loss.cohort_epsilon) for number, loss in losses]),
+        ]
+    elif last.model_privacy is None:
+        text = f"After round {last.number}, epsilon is {last.epsilon:.3g} at delta {settings.delta:g}. See what it leaves out."
+        lines = [Line("epsilon", [(one.number, one.epsilon or 0.0) for one in facts.rounds])]
+    description = f"Maximum privacy loss per client after each round. {text}"
+    chart = Chart(title="Epsilon", description=description, lines=lines, from_zero=True)
+    by_whom = (
+        "its clients" if settings.where == "client" else "the mask keeper" if facts.record.masks else "the service"
+    )
+    return section(
+        "privacy",
+        "Privacy",
+        element(
+            "p",
+            f"{text} The smaller epsilon is, the less the models reveal about the data of any client. The noise is added by {by_whom}.",
+            class_="lead",
+        ),
+        element("div", draw(chart, "chart-epsilon"), class_="charts") if lines else None,
+        _conditions(facts),
+        element(
+            "p",
+            "This report leaves out numbers of examples, refused updates and checksums of the data. The operator finds them with ",
+            element("code", f"edgetrain runs show {facts.run_id}"),
+            ". Epsilon does not cover times and costs.",
+            class_="note",
+        ),
+    )
+
+
+def _of_examples(facts: RunFacts, delta: float) -> Markup:
+    """Build the section of a run that protects single examples."""
+    epsilons = [(one.number, compute_run_example_epsilon(facts.record, one.number)) for one in facts.rounds]
+    words = describe_example_epsilon(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
+    text = f"After round {epsilons[-1][0]} the model has {words}."
+    points = [(number, epsilon) for number, epsilon in epsilons if epsilon is not None]
+    description = f"Maximum privacy loss per example after each round. {text}"
+    protection = find_encoding_settings(facts.spec).describe_protection()
+    chart = Chart(title="Epsilon per example", description=description, lines=[Line("epsilon", points)], from_zero=True)
+    return section(
+        "privacy",
+        "Privacy",
+        element(
+            "p",
+            f"{text} The smaller epsilon is, the less the updates and models reveal about any one training example. It says nothing "
+            "about a client's data as a whole. Each client adds its own noise.",
+            class_="lead",
+        ),
+        element("p", protection, class_="lead") if protection else None,
+        element("div", draw(chart, "chart-epsilon"), class_="charts") if points else None,
+        _conditions(facts),
+        element(
+            "p",
+            "This report leaves out checksums of the data. Epsilon does not cover times, costs, or failures that invalid examples cause.",
+            class_="note",
+        ),
+    )
+
+
+def _conditions(facts: RunFacts) -> Markup:
+    rows = [[one.name, one.state, one.why] for one in facts.conditions]
+    return table("What epsilon has to cover", ["part", "state", "why"], rows)
+
+
+def drawn_clients(facts: RunFacts) -> Markup:
+    """Build the section about how often each client was drawn."""
+    counts = sorted(
+        ((client, taken.drawn) for client, taken in facts.participation.items()), key=lambda row: (-row[1], row[0])
+    )
+    title = "Clients, the most often drawn first" + (
+        f" ({MAX_CLIENTS} of {len(counts):,})" if len(counts) > MAX_CLIENTS else ""
+    )
+    return section(
+        "participation",
+        "Participation",
+        element(
+            "p",
+            f"{numbers.counted(len(counts), 'client')} took part"
+            + (f"; the data have {len(facts.data.clients):,}." if facts.data.clients else "."),
+            class_="lead",
+        ),
+        folded("Table of the clients", table(title, ["client", "selected"], counts[:MAX_CLIENTS], numbers=[1])),
+    )

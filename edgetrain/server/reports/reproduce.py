@@ -1,0 +1,135 @@
+"""Build the commands that reproduce a run."""
+
+import json
+import shlex
+from collections.abc import Mapping
+from typing import Any, Final
+
+from edgetrain.contracts import AT_SITES, DataIndex, RunDefaults, RunInput, StrategySettings
+from edgetrain.server.reports.numbers import exact
+from edgetrain.server.validation.data_and_program import IMPORT_OPTIONS, import_command
+from edgetrain.server.validation.default_masks import OPT_OUT
+from edgetrain.server.validation.run_options import FLAGS
+
+#: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`. `--devices` would change the
+#: meaning of `--clients-per-round`.
+OPTIONS: Final = {"task": "--task"} | {name: option for name, option in FLAGS.items() if name != "cohort.device"}
+#: Included even if they equal the defaults, which may change.
+ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
+
+
+def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any]:
+    """Return the fields that have to be given to get exactly this input, by their dotted names. `names_strategy`: even FedAvg."""
+    wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
+    usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
+    usual["round_timeout_seconds"] = run_input.default_deadline
+    strategy = run_input.strategy
+    own = StrategySettings(name=strategy.name)
+    if own.server_learning_rate != strategy.server_learning_rate:
+        del usual["strategy.server_learning_rate"]
+    if own.schedule is not None and strategy.schedule is None:
+        wanted["strategy.schedule"], usual["strategy.schedule"] = None, own.schedule
+    always = {*ALWAYS, "sites", *(["strategy.name"] if names_strategy else [])} - (
+        {"clients_per_round"} if run_input.sites else set()
+    )
+    return {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
+
+
+def federate_command(run_input: RunInput, defaults: RunDefaults | None = None, *, states_masks: bool = False) -> str:
+    """Return the command that starts a run with exactly this input. `defaults` are the task's own. `states_masks`: also if it has none."""
+    typed = stated_fields(run_input, names_strategy=defaults is not None)
+    words, rest = ["edgetrain", "federate"], {}
+    for name, value in typed.items():
+        if name in OPTIONS and value is not False:
+            words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
+        elif name.startswith("client.tunable."):
+            words += ["--set", f"{name.rpartition('.')[2]}={value}"]
+        elif name == "target.metric":
+            words += ["--target", f"{value}={exact(typed['target.value'])}"]
+        elif name != "target.value":
+            rest[name] = value
+    if states_masks and not run_input.secure_aggregation:
+        words.append(OPT_OUT)
+    if not rest:
+        return shlex.join(words)
+    document = json.dumps(nested(rest), ensure_ascii=True)
+    return f"{shlex.join([*words, '--input', '-'])} <<< {shlex.quote(document)}"
+
+
+def evaluate_command(run_input: RunInput) -> str:
+    """Return the command that measures what a run without rounds has measured."""
+    words = ["edgetrain", "evaluate", run_input.task, "--version", str(run_input.base_version)]
+    if run_input.sites:
+        words += ["--sites", ",".join(run_input.sites)]
+    elif run_input.devices:
+        words += ["--devices", str(run_input.devices)]
+    if run_input.secure_aggregation:
+        words.append("--secure-aggregation")
+    return shlex.join(words)
+
+
+def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
+    """Return the command that simulates a run of the trainer in this `file` on its clients' folders, with placeholders for them."""
+    words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
+    words += ["--test-share", str(data.source["hold_out"]["share"])] if "hold_out" in data.source else []
+    start = shlex.join(["edgetrain", "federate", "--task", run_input.task])
+    return shlex.join(words) + federate_command(run_input, defaults).removeprefix(start)
+
+
+def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...]:
+    """Return the commands that recreate the data set, as far as its index describes them; `model` is the task's model for clients."""
+    if data.dataset_id == AT_SITES:
+        return ()
+    source = data.source
+    words = ["edgetrain", "data", "import", "--task", data.task]
+    kind = source.get("kind")
+    if IMPORT_OPTIONS in source:
+        words += source[IMPORT_OPTIONS]
+    elif "scenes" in source:
+        words += ["--generate", str(source.get("scenes")), "--seed", str(source.get("seed"))]
+    elif kind == "generated":
+        held = source.get("hold_out") or {}
+        words += ["--generate-writers", str(source.get("writers")), "--seed", str(source.get("seed"))]
+        words += ["--test-share", str(held.get("share"))] if "share" in held else []
+    elif isinstance(kind, str):
+        words = shlex.split(import_command(data.task, source))
+    elif "split" in source:
+        for name in ("clients", "alpha", "seed"):
+            words += [f"--{name}", str(source.get(name))]
+    words += ["--model", model] if model else []
+    commands = [shlex.join(words)]
+    later = source.get("held_out")
+    if isinstance(later, Mapping):
+        share, seed = str(later.get("share")), str(later.get("seed"))
+        again = ["edgetrain", "data", "hold-out", "--task", data.task, "--share", share, "--seed", seed]
+        commands.append(shlex.join(again))
+    return tuple(commands)
+
+
+def _word(value: Any) -> str:
+    if isinstance(value, list):
+        return ",".join(value)
+    return exact(value) if isinstance(value, int | float) else str(value)
+
+
+def flat(document: Mapping[str, Any], under: str = "") -> dict[str, Any]:
+    """Return nested fields by their dotted names."""
+    fields: dict[str, Any] = {}
+    for name, value in document.items():
+        if isinstance(value, Mapping):
+            fields |= flat(value, f"{under}{name}.")
+        else:
+            fields[under + name] = value
+    return fields
+
+
+def nested(flat: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the document whose fields have these dotted names."""
+    document: dict[str, Any] = {}
+    for name, value in flat.items():
+        *path, last = name.split(".")
+        inner = document
+        for part in path:
+            inner = inner.setdefault(part, {})
+        inner[last] = value
+    return document

@@ -1,0 +1,96 @@
+"""Build the section of a detector's worst images, with their true and detected objects. The images are embedded in the page."""
+
+import base64
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.contracts import SeenPicture
+from edgetrain.contracts.quality import ShownPart
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.markup import Markup, element
+from edgetrain.server.reports.sections import section
+
+#: An example as a PNG, or as texts by the names of its columns.
+ShownInput = bytes | Mapping[str, str]
+TITLE: Final = "Detections"
+#: Size of a drawing, for images of any size.
+SIDE: Final = 288
+#: A caption with more objects than this counts them by class.
+MAX_NAMED: Final = 4
+
+
+def seen(
+    images: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
+) -> Markup | None:
+    """Build the section; None if there are no `files` of the images."""
+    shown = [image for image in images if image.row in files]
+    if not shown:
+        return None
+    which = f"The {numbers.counted(len(shown), f'{part} image')} with most missed objects and wrong boxes"
+    if shown[0].missed is None:
+        which = f"The first {numbers.counted(len(shown), 'image')} of the test set"
+    return section(
+        "pictures",
+        TITLE,
+        element(
+            "p",
+            f"{which}, as the model receives them. ",
+            _key("truth", "correct boxes"),
+            _key("found", "detections"),
+            class_="lead",
+        ),
+        element("div", [_figure(image, part, files[image.row], labels) for image in shown], class_="charts seen"),
+    )
+
+
+def embed_png(file: bytes) -> str:
+    """Return the address that contains an image."""
+    return "data:image/png;base64," + base64.b64encode(file).decode()
+
+
+def _key(kind: str, text: str) -> Markup:
+    sample = element("svg", _outline(kind, 2, 2, 30, 10), viewBox="0 0 34 14", aria_hidden="true", class_="sample")
+    return element("span", sample, " ", text, class_="sampled")
+
+
+def _figure(image: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
+    truths = _names_of(labels, image.truths, scores=False)
+    detected = _names_of(labels, image.found, scores=True)
+    drawing = element(
+        "svg",
+        element("image", href=embed_png(file), width=SIDE, height=SIDE, preserveAspectRatio="none"),
+        [_box(row, "truth") for row in image.truths],
+        [_box(row, "found") for row in image.found],
+        viewBox=f"0 0 {SIDE} {SIDE}",
+        role="img",
+        aria_label=f"{part.capitalize()} image {image.row}. Correct: {truths}. Detected: {detected}.",
+    )
+    errors = [element("strong", f"{image.missed} missed, {image.wrong} wrong"), element("br")]
+    caption = [None if image.missed is None else errors, "Correct: ", truths, element("br"), "Detected: ", detected]
+    return element("figure", drawing, element("figcaption", caption))
+
+
+def _box(row: Sequence[float], kind: str) -> Markup:
+    _, _, xmin, ymin, xmax, ymax = row
+    return _outline(kind, *(round(SIDE * fraction, 1) for fraction in (xmin, ymin, xmax - xmin, ymax - ymin)))
+
+
+def _outline(kind: str, x: float, y: float, width: float, height: float) -> Markup:
+    """Draw a box on top of a lighter and wider one, so that it is visible on any background."""
+    place = {"x": x, "y": y, "width": width, "height": height}
+    return element("g", element("rect", **place, class_="ground"), element("rect", **place), class_=kind)
+
+
+def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores: bool) -> str:
+    names = [labels[int(row[0])] if 0 <= row[0] < len(labels) else f"class {row[0]:g}" for row in rows]
+    if len(rows) > MAX_NAMED:
+        names = [f"{count}\u00a0{name}" for name, count in Counter(names).most_common()]
+    elif scores:
+        names = [f"{name} ({100 * row[1]:.0f}\u00a0%)" for name, row in zip(names, rows, strict=True)]
+    return ", ".join(names) or "nothing"
+
+
+def select_images(inputs: Mapping[int, ShownInput]) -> dict[int, bytes]:
+    """Return those inputs that are PNGs."""
+    return {row: one for row, one in inputs.items() if isinstance(one, bytes)}

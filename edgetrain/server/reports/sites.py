@@ -1,0 +1,67 @@
+"""Build the report's section about sites: the metrics that they have reported, and the rounds that they have missed."""
+
+from collections import Counter
+
+from edgetrain.contracts import SiteNeeds
+from edgetrain.contracts.metrics import means_words
+from edgetrain.server.history.facts import RunFacts
+from edgetrain.server.reports import numbers
+from edgetrain.server.reports.markup import Markup, element, table
+from edgetrain.server.reports.sections import section
+
+#: Name of a refusal's error -> what the site was.
+STATES = {"SiteRefused": "refused", "SiteUnreachable": "gone", "UpdateLate": "slow", "UpdateMissing": "silent"}
+
+
+def sites(facts: RunFacts) -> Markup | None:
+    """Build the section with a row for each site; None if the run has no sites, or is private."""
+    names = facts.record.input.sites
+    if not names or facts.is_private:
+        return None
+    last = next((round_.reported for round_ in reversed(facts.rounds) if round_.reported is not None), None)
+    own = {} if last is None else {client.client: client.metrics for client in last.clients}
+    metrics = numbers.metrics_in([*own.values(), *([] if last is None else [last.metrics])])
+    rows: list[list[object]] = [
+        [
+            site,
+            f"{getattr(facts.participation.get(site), 'accepted', 0)} of {len(facts.rounds)}",
+            *(numbers.metric(name, own[site].get(name)) if site in own else "not shared" for name in metrics),
+            _events(facts, site),
+        ]
+        for site in names
+    ]
+    lead = (
+        "No site has reported metrics yet."
+        if last is None
+        else "Too few sites share metrics for a figure over all of them."
+    )
+    if last is not None and last.metrics:
+        rows.append(
+            [
+                element("strong", "together" + means_words(metrics, facts.client_means)),
+                "",
+                *(numbers.metric(name, last.metrics.get(name), last.deviation) for name in metrics),
+                "",
+            ]
+        )
+        examples = numbers.counted(last.examples, "example")
+        if last.deviation is not None:
+            examples = f"about {examples}"
+        lead = (
+            f"The model of round {last.round} on {examples} that {', '.join(last.sites)} have held "
+            "out. The sites have reported these figures, and they cannot be recomputed here."
+        )
+    columns = ["site", "rounds", *metrics, "events"]
+    return section(
+        "sites",
+        "Sites",
+        element("p", lead, class_="lead"),
+        [element("p", sentence) for sentence in (facts.record.site_needs or SiteNeeds()).sentences()],
+        table("Sites", columns, rows, numbers=range(1, len(columns) - 1)),
+    )
+
+
+def _events(facts: RunFacts, site: str) -> str:
+    events = Counter(STATES.get(one.error, "invalid update") for one in facts.refused if one.client == site)
+    events.update("woken again" for round_ in facts.rounds if site in round_.woken_again)
+    return ", ".join(f"{event} in {numbers.counted(count, 'round')}" for event, count in events.items())

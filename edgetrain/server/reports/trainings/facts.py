@@ -1,0 +1,118 @@
+"""Collect the facts about a central training from RunsBucket, DataBucket, ModelsBucket and SageMaker."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Protocol
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    DataIndex,
+    Manifest,
+    ScoredModel,
+    TaskSpec,
+    TrainingOutcome,
+    TrainingRecord,
+)
+from edgetrain.contracts.quality import Verdict
+from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.server.reports.image_files import read_inputs
+from edgetrain.server.reports.seen_images import ShownInput
+from edgetrain.server.state.central.jobs import Jobs, JobUsage
+from edgetrain.storage.base import ObjectStore, find_record, read_record
+
+
+class Stores(Protocol):
+    """The stores with a training's records, data and version."""
+
+    @property
+    def data(self) -> ObjectStore: ...
+    @property
+    def runs(self) -> ObjectStore: ...
+    @property
+    def models(self) -> ObjectStore: ...
+
+
+@dataclass(frozen=True, kw_only=True)
+class TrainingFacts:
+    """A central training. Fields are None if the training has not reached them.
+
+    `images` are the inputs of those in `scored`, by their rows. `was_stopped`: the execution has ended without writing an outcome.
+    """
+
+    record: TrainingRecord
+    data: DataIndex
+    scored: ScoredModel | None = None
+    outcome: TrainingOutcome | None = None
+    manifest: Manifest | None = None
+    spec: TaskSpec | None = None
+    job: JobUsage | None = None
+    images: Mapping[int, ShownInput]
+    was_stopped: bool = False
+
+    @property
+    def status(self) -> str:
+        """Return the outcome's status if there is one, otherwise whether the training is running or was stopped."""
+        if self.outcome is not None:
+            return self.outcome.status
+        return "STOPPED" if self.was_stopped else "RUNNING"
+
+    @property
+    def is_generated(self) -> bool:
+        """Return whether the training data were generated."""
+        return self.data.source.get("kind") == "generated"
+
+    @property
+    def seconds(self) -> float | None:
+        """Return the seconds from its record to its end, including the time spent waiting for instances."""
+        if self.outcome is None:
+            return None
+        begun, ended = (datetime.fromisoformat(at) for at in (self.record.created_at, self.outcome.ended_at))
+        return (ended - begun).total_seconds()
+
+    @property
+    def kept_epoch(self) -> int | None:
+        """Return the epoch whose weights were kept: the first with the lowest validation loss, or without `patience` the last."""
+        if self.scored and not self.record.input.patience:
+            return len(self.scored.history) or None
+        losses = [epoch.get("validation_loss") for epoch in self.scored.history] if self.scored else []
+        known = [loss for loss in losses if loss is not None]
+        return losses.index(min(known)) + 1 if known else None
+
+    @property
+    def labels(self) -> tuple[str, ...]:
+        """Return the names of the classes."""
+        return self.spec.labels if self.spec else self.data.labels
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """Return how good a detector is, once it is scored."""
+        scored = self.scored
+        return None if scored is None else verdict_of(scored.metrics, scored.quality, is_federated=False)
+
+
+def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> TrainingFacts:
+    """Collect all facts for a report; the training may still be running.
+
+    Raises:
+        ObjectNotFound: there is no such training, or its data's index is missing.
+    """
+    record = read_record(stores.runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+    scored = find_record(stores.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel)
+    outcome = find_record(stores.runs, keys.training_file(training_id, keys.OUTCOME_FILE), TrainingOutcome)
+    data = read_record(stores.data, keys.dataset_index(record.task, record.dataset_id), DataIndex)
+    version = None if outcome is None else outcome.version
+    manifest = spec = None
+    if version is not None:
+        manifest = find_record(stores.models, keys.model_file(record.task, version, keys.MANIFEST_FILE), Manifest)
+        spec = find_record(stores.models, keys.model_file(record.task, version, keys.SPEC_FILE), TaskSpec)
+    return TrainingFacts(
+        record=record,
+        data=data,
+        scored=scored,
+        outcome=outcome,
+        manifest=manifest,
+        spec=spec,
+        job=jobs.usage(record.job_name),
+        images={} if scored is None else read_inputs(stores.data, data, spec, scored),
+    )

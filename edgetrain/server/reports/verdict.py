@@ -1,0 +1,69 @@
+"""Build the parts of a report that say how good a model is, for central trainings and for runs."""
+
+from typing import Final
+
+from edgetrain.contracts.quality import BoxCounts, Quality, Verdict
+from edgetrain.models.evaluation.detectors import percent, worst_first
+from edgetrain.server.reports.assessment import assessment_tables
+from edgetrain.server.reports.markup import Markup, element, table
+from edgetrain.server.reports.numbers import keep_numbers_whole
+from edgetrain.server.reports.sections import section, shown_of
+
+TITLE: Final = "How good it is"
+MAX_CLASSES: Final = 250
+
+
+def warning(verdict: Verdict | None) -> Markup | None:
+    """Build the warning at the top of the page; None unless the verdict has one."""
+    if verdict is None or verdict.warning is None:
+        return None
+    link = element("a", "What to try", href="#verdict")
+    return element("div", element("p", element("strong", _marked_up(verdict.warning)), " ", link), class_="alert")
+
+
+def how_good(verdict: Verdict | None) -> Markup | None:
+    """Build the section with the verdict and the counts of each class; None if the model was not measured."""
+    if verdict is None:
+        return None
+    quality = verdict.quality
+    return section(
+        "verdict",
+        TITLE,
+        [element("p", _marked_up(sentence)) for sentence in verdict.sentences()],
+        None if quality is None or not quality.test.classes else _by_class(quality),
+        None if verdict.assessment is None else assessment_tables(verdict.assessment),
+    )
+
+
+def _marked_up(sentence: str) -> list[str]:
+    """Return the parts of a sentence, with those between backticks as code."""
+    parts = keep_numbers_whole(sentence).split("`")
+    return [element("code", part) if number % 2 else part for number, part in enumerate(parts)]
+
+
+def _by_class(quality: Quality) -> Markup:
+    test, training = quality.test, quality.training
+    columns = ["class", "objects", "found", "boxes", "wrong"]
+    columns += [] if training is None else ["found in training", "wrong in training"]
+
+    def row(name: str, counts: BoxCounts, trained: BoxCounts | None) -> list[str]:
+        found, wrong = _shares(counts)
+        cells = [name, f"{counts.objects:,}", found, f"{counts.right + counts.wrong:,}", wrong]
+        return cells if training is None else [*cells, *_shares(trained)]
+
+    rows = [
+        row(name, counts, None if training is None else training.classes.get(name))
+        for name, counts in worst_first(test)[:MAX_CLASSES]
+    ]
+    caption = f"At the threshold {quality.min_score:g}, the worst class first"
+    return table(
+        caption + shown_of(len(test.classes), MAX_CLASSES),
+        columns,
+        [*rows, row("all classes", test, training)],
+        numbers=range(1, len(columns)),
+    )
+
+
+def _shares(counts: BoxCounts | None) -> list[str]:
+    shares = (None, None) if counts is None else (counts.found_share, counts.wrong_share)
+    return ["-" if share is None else percent(share) for share in shares]

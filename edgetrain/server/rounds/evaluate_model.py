@@ -1,0 +1,450 @@
+"""EvaluateModel: measure the round's model on the test set and on the clients' own test data, and decide whether the run continues."""
+
+import math
+import time
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import keys, limits
+from edgetrain.common.client_results import rank_evaluations
+from edgetrain.contracts import (
+    ClientData,
+    ClientEvaluation,
+    ClosedRound,
+    DataIndex,
+    EvaluatedRound,
+    ModelPointer,
+    ModelPrivacy,
+    ReportedRound,
+    RoundRequest,
+    RowResult,
+    RunPosition,
+    RunRecord,
+    RunRow,
+)
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import RunQuality, add_caveats, add_client_results
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
+from edgetrain.federated import hand_over, sampling, weights
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.bounds import list_local_statistics
+from edgetrain.federated.privacy.noisy_means import compute_noisy_means
+from edgetrain.federated.privacy.origins import count_measured_clients, has_public_test
+from edgetrain.federated.strategies.client_sides import create_client_side
+from edgetrain.models.detection.baselines import constant_metrics
+from edgetrain.models.detection.thresholds import Thresholds
+from edgetrain.models.runtime.client_side import own_weights
+from edgetrain.models.runtime.learners import rank_columns
+from edgetrain.models.runtime.metrics.assessing import assess_metrics
+from edgetrain.models.runtime.metrics.evaluation import infer_answers, personal_spread_of, spread_of, thresholds_for
+from edgetrain.models.runtime.metrics.tallies import (
+    Tally,
+    assess_client_tallies,
+    assess_on,
+    counted_metrics,
+    metrics_of,
+    metrics_on,
+    tally_of,
+)
+from edgetrain.models.runtime.norm_statistics import with_statistics_of
+from edgetrain.models.runtime.own_data import Inputs, OwnData, after_round, as_array
+from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
+from edgetrain.server.history.redaction import public_result
+from edgetrain.server.history.rounds import FinishedRound, RunHistory
+from edgetrain.server.rounds.best_round import TEST_HALF, VALIDATION_HALF, choose_best_round
+from edgetrain.server.rounds.budget import compute_running_cost
+from edgetrain.server.rounds.evaluate_version import evaluate_version
+from edgetrain.server.rounds.position import find_run_position
+from edgetrain.server.rounds.reported_metrics import record_reported_metrics
+from edgetrain.server.rounds.run_quality import read_published_weights, record_detector_quality
+from edgetrain.server.rounds.run_reference import record_reference
+from edgetrain.server.rounds.shared import (
+    ClientSessions,
+    Clock,
+    RoundStores,
+    list_caveats,
+    read_run_index,
+    read_spec,
+    read_test_set,
+    with_lacking_classes,
+)
+from edgetrain.server.rounds.train_client import ProgramCache
+from edgetrain.server.state.run_history import last_updates, read_run_record
+from edgetrain.server.state.strategy_code import read_client_code
+from edgetrain.storage.base import ObjectStore, find_record, read_record, read_verified, write_record
+from edgetrain.storage.client_states import ClientStates
+
+Model = dict[str, npt.NDArray[np.float32]]
+#: `x`, and the arrays of `y` by name.
+Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
+#: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
+MeasureClients = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
+#: The round number that seeds the sample of evaluation clients. Cohorts use rounds from 1 on, so this sample is independent of them.
+EVALUATION_SAMPLE_ROUND = 0
+
+
+def evaluate_model(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    request: RoundRequest,
+    *,
+    clock: Clock = time.time,
+    measure: MeasureClients | None = None,
+) -> RunPosition:
+    """Write the round's metrics, once. Returns the run's position: its next round, and whether a fresh execution takes over.
+
+    A client's data are read in the client's own session. A simulation may pass `measure` to evaluate clients in other processes.
+
+    Raises:
+        ModelDiverged: a metric is NaN or infinite.
+    """
+    run = read_run_record(stores.runs, request.run_id)
+    if run.input.is_evaluation:
+        evaluate_version(stores, programs, run, request)
+        return find_run_position(stores, run, stores.state_table.run(run.run_id), clock())
+    record_reported_metrics(stores, run, request)
+    key = keys.evaluated_round(run.run_id, request.round)
+    try:
+        evaluated = read_record(stores.runs, key, EvaluatedRound)
+    except ObjectNotFound:
+        evaluated = _evaluate_round(stores, sessions, programs, run, request.round, clock, measure)
+        evaluated = write_record(stores.runs, key, evaluated)
+        stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
+    result = _find_latest_result(stores, run, request, evaluated)
+    row = stores.state_table.change_run(run.run_id, lambda row: _advance_run_row(row, request.round, result))
+    # A later repetition gives the same answer as the first attempt.
+    position_after = find_run_position(stores, run, row.model_copy(update={"rounds_done": request.round}), clock())
+    if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
+        _record_final_quality(
+            stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure
+        )
+    is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
+    return position_after.model_copy(update={"hand_over": is_hand_over_due})
+
+
+def _find_latest_result(
+    stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound
+) -> RowResult | None:
+    """Return the result of the newest round that has all its metrics. Sites and devices report a round's metrics one round later."""
+    finished: FinishedRound | None = FinishedRound.of(evaluated)
+    if run.is_reported:
+        number = request.round if request.is_last else request.round - 1
+        history = RunHistory(stores.runs, stores.state_table, stores.tickets)
+        finished = history.evaluated(run.run_id, number) if number else None
+    return None if finished is None else public_result(run, finished.summary)
+
+
+def _advance_run_row(row: RunRow, number: int, result: RowResult | None) -> RunRow:
+    """Return the run's row with round `number` done and its `result` set. A late retry of an earlier round does not change the row."""
+    results = (one for one in (row.result, result) if one is not None)
+    newest = max(results, key=lambda one: one.round, default=None)
+    return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
+
+
+def _record_final_quality(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    run: RunRecord,
+    number: int,
+    measure: MeasureClients | None,
+) -> None:
+    """Write the reference and the quality report of the published model, that of round `number`, once and only if privacy allows it."""
+    key = keys.round_quality(run.run_id, number)
+    if stores.runs.find(key) is not None:
+        return
+    is_measured = run.trainer is None or stores.is_simulated
+    program = programs.get(stores, run.task, run.program_id) if is_measured else None
+    spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
+    record_reference(stores, program, spec, run, number)
+    if spec.kind == "detection":
+        record_detector_quality(stores, sessions, program, spec, run, number)
+        return
+    last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
+    reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+    index, assessment = read_run_index(stores, run), None if reported is None else reported.assessment
+    if run.input.privacy is not None and (run.origins is None or run.origins.metrics != "public"):
+        return
+    if program is not None and last.metrics:
+        if run.is_protected and not has_public_test(index):  # it publishes only its metrics
+            assessment = assess_metrics(program.spec, last.metrics, index.test_examples, index.test_row_clients)
+        elif program.spec.reads_own_data and not has_public_test(index):
+            tallies = _collect_client_tallies(sessions, programs, run, index, last.closed, measure)
+            assessment = assess_client_tallies(program.spec, tallies)
+        else:
+            x, y = read_test_examples(stores, program, run, index)
+            part = TEST_HALF if run.divides_test_set else slice(None)
+            clients, owners = index.test_row_clients[part], index.test_row_owners[part]
+            assessment = assess_on(
+                program, read_published_weights(stores, last), after_round(x, number), y, last.metrics, clients, owners
+            )
+        assessment = add_caveats(assessment, list_caveats(stores, run))
+    elif assessment is not None and run.is_protected:
+        assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
+    if assessment is not None:
+        assessment = add_client_results(assessment, rank_evaluations(last.clients or (reported or last).clients))
+        shown = drop_examples(assessment) if run.is_protected else assessment
+        if run.divides_test_set:  # the rows are numbered as in the whole test set
+            rows = range(index.test_examples)[TEST_HALF]
+            shown = shown.model_copy(
+                update={"worst": tuple(one.model_copy(update={"row": rows[one.row]}) for one in shown.worst)}
+            )
+        write_record(stores.runs, key, RunQuality(quality=with_lacking_classes(shown, run, index, spec)))
+
+
+def _collect_client_tallies(
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    run: RunRecord,
+    index: DataIndex,
+    closed: ClosedRound,
+    measure: MeasureClients | None,
+) -> dict[str, Tally]:
+    """Evaluate a round's model on every client's own test set, and return their tallies (the counts behind the metrics)."""
+    tests = index.client_tests
+    local_tallies = (
+        compute_client_tally(
+            sessions.open_stores(run.run_id, one.client), programs, run, closed.round, closed.next, one
+        )
+        for one in tests
+    )
+    tallies = measure(run, closed.round, closed.next, tests) if measure else local_tallies
+    return {one.client: tally for one, tally in zip(tests, tallies, strict=True)}
+
+
+def _evaluate_round(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: ProgramCache,
+    run: RunRecord,
+    number: int,
+    clock: Clock,
+    measure: MeasureClients | None,
+) -> EvaluatedRound:
+    """Measure the model of round `number`, and return the record with its metrics, its cost and the best round so far."""
+    closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
+    if run.trainer is not None and not stores.is_simulated:  # only clients run its code
+        now = clock()
+        cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now)
+        return EvaluatedRound(closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported)
+    index = read_run_index(stores, run)
+    program = programs.get(stores, run.task, run.program_id)
+    model = drop_auxiliary_tensors(
+        weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
+    )
+    clients, statistics = _evaluate_on_clients(stores, sessions, program, run, index, model, number), None
+    if not index.test_examples:
+        metrics = {}
+    elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
+        metrics = _compute_private_metric(
+            sessions, program, run, index, model, number, closed.privacy.model if closed.privacy else None
+        )
+    elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
+        tallies = _collect_client_tallies(sessions, programs, run, index, closed, measure)
+        metrics = metrics_of(program.spec, np.sum([*tallies.values()], axis=0), detailed=True)
+    else:
+        examples = read_test_examples(stores, program, run, index)
+        statistics = _store_norm_statistics(
+            stores.runs, run, number, program, adapt_norm_statistics(run, program, model, examples)
+        )
+        if statistics is not None:
+            model |= weights.decode_as_views(read_verified(stores.runs, statistics.key, statistics.sha256))
+        metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
+        if program.spec.kind == "detection":
+            metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
+    best = None
+    if run.input.keep == "best":
+        best = choose_best_round(
+            stores.runs,
+            run,
+            number,
+            metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True),
+        )
+    may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
+    chosen = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
+    min_score, doubt_score = chosen or (None, None)
+    evaluated_at = clock()
+    return EvaluatedRound(
+        closed=closed,
+        metrics=metrics,
+        evaluated_at=evaluated_at,
+        clients=clients,
+        spread=spread_of(clients),
+        personal_spread=personal_spread_of(clients),
+        cost=None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, evaluated_at),
+        statistics=statistics,
+        importance=dict([*rank_columns(program.spec, model).items()][: limits.MAX_RANKED_COLUMNS]) or None,
+        min_score=min_score,
+        doubt_score=doubt_score,
+        best=best,
+        is_reported=run.is_reported,
+    )
+
+
+def compute_client_tally(
+    stores: RoundStores, programs: ProgramCache, run: RunRecord, number: int, model: ModelPointer, test: ClientData
+) -> Tally:
+    """Evaluate the global model of round `number` on one client's test set, and return its detailed tally. Only simulations do so.
+
+    Raises:
+        TaskInvalid: the task's code fails to evaluate the model. The message names the client.
+        ModelDiverged: the loss or an output is not finite, or too large. The message names the client.
+    """
+    program = programs.get(stores, run.task, run.program_id)
+    x, y = _read_examples(stores.data, program, test.key, test.sha256)
+    try:
+        return tally_of(
+            program, drop_auxiliary_tensors(programs.model(stores, model)), after_round(x, number), y, detailed=True
+        )
+    except (TaskInvalid, ModelDiverged) as error:
+        raise type(error)(f"on the test set of client {test.client}: {error}") from error
+
+
+def _compute_private_metric(
+    sessions: ClientSessions,
+    program: Program,
+    run: RunRecord,
+    index: DataIndex,
+    model: Model,
+    number: int,
+    privacy: ModelPrivacy | None,
+) -> dict[str, float]:
+    """Return the task's first metric, averaged over sampled clients' own test sets, with noise for differential privacy.
+
+    The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no test set, or if the
+    metric is undefined or the model diverges on its examples.
+    """
+    noise = privacy.share.metric_noise if privacy is not None and privacy.is_measured else None
+    if noise is None or run.input.privacy is None:
+        return {}
+    name, max_value = program.spec.metrics[0], run.input.privacy.max_error or 1.0
+    tests = {member.client: member for member in index.client_tests}
+    count = count_measured_clients(run.origins, len(index.clients))
+
+    def measure_client(client: str) -> float:
+        if client not in tests:
+            return math.nan
+        data = sessions.open_stores(run.run_id, client).data
+        x, y = _read_examples(data, program, tests[client].key, tests[client].sha256)
+        try:
+            return metrics_on(program, model, after_round(x, number), y, only_defined=True).get(name, math.nan)
+        except ModelDiverged:
+            return math.nan
+
+    values = [
+        measure_client(member.client)
+        for member in sampling.select_uniform_sample(index.clients, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
+    ]
+    return {name: max_value * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / max_value, noise)[0, 0])}
+
+
+def _evaluate_on_clients(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    program: Program,
+    run: RunRecord,
+    index: DataIndex,
+    model: Model,
+    number: int,
+) -> tuple[ClientEvaluation, ...]:
+    """Measure the model on the test data of `evaluation_clients` clients, the same ones in every round, so that rounds are comparable.
+
+    A personalised run also measures each client's own model, and samples some clients by default, unless it is private.
+    """
+    is_personal, count = run.client.is_personal and not run.input.sites, run.input.evaluation_clients
+    if is_personal and not count and run.input.privacy is None:
+        count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
+    sample = sampling.select_uniform_sample(index.client_tests, count, run.input.seed, EVALUATION_SAMPLE_ROUND)
+    client_side = (
+        create_client_side(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
+    )
+    latest_updates = {} if client_side is None else last_updates(stores.runs, run, number)
+
+    def evaluate_client(member: ClientData) -> ClientEvaluation | None:
+        data = sessions.open_stores(run.run_id, member.client).data
+        x, y = _read_examples(data, program, member.key, member.sha256)
+        examples = after_round(x, number), y
+        adapted, personal = adapt_norm_statistics(run, program, model, examples), None
+        if client_side is not None:
+            state = ClientStates(data, member.client, run.run_id).read(latest_updates.get(member.client))
+            personal = metrics_on(
+                program, own_weights(client_side, program.spec, adapted, state), *examples, only_defined=True
+            )
+        metrics, tested = counted_metrics(program, adapted, *examples)
+        if not tested:  # the task's trainer found no test examples
+            return None
+        return ClientEvaluation(client=member.client, examples=tested, metrics=metrics, personal=personal)
+
+    return tuple(filter(None, map(evaluate_client, sample)))
+
+
+def _may_be_last_round(run: RunRecord, number: int) -> bool:
+    """Return whether this round's model may be the one that is published."""
+    return number >= run.input.rounds or run.input.may_end_early
+
+
+def _choose_detector_thresholds(
+    data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
+) -> Thresholds | None:
+    """Choose a detector's thresholds on the validation images, if any. Returns None in a private run: no noise would protect them."""
+    if program.spec.kind != "detection" or index.validation is None or run.input.privacy is not None:
+        return None
+    x, y = _read_examples(data, program, index.validation.key, index.validation.sha256)
+    objects = y[program.spec.y[0].name]
+    return thresholds_for(program.spec, infer_answers(program, model, as_array(x)), objects)
+
+
+def read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
+    """Read the examples whose metrics the run reports."""
+    examples = _decode_examples(program, read_test_set(stores, index.test))
+    return select_rows(examples, TEST_HALF) if run.divides_test_set else examples
+
+
+def _read_validation(stores: RoundStores, program: Program, index: DataIndex) -> Examples:
+    """Read the examples that choose the best round."""
+    if index.validation is not None:
+        return _read_examples(stores.data, program, index.validation.key, index.validation.sha256)
+    return select_rows(_decode_examples(program, read_test_set(stores, index.test)), VALIDATION_HALF)
+
+
+def select_rows(examples: Examples, rows: slice | npt.NDArray[Any]) -> Examples:
+    """Return some of the examples, which are arrays."""
+    x, y = examples
+    return np.ascontiguousarray(as_array(x)[rows]), {name: np.ascontiguousarray(y[name][rows]) for name in y}
+
+
+def _read_examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
+    """Read the file of examples under `key`, verify its checksum, and decode it."""
+    return _decode_examples(program, read_verified(data, key, sha256))
+
+
+def _decode_examples(program: Program, body: bytes) -> Examples:
+    """Decode stored examples into inputs and targets by name. A task that reads its own data has no separate targets."""
+    if program.spec.reads_own_data:
+        return OwnData.decoded(body), {}
+    tensors = weights.decode_as_views(body)
+    return tensors["x"], {spec.name: tensors[spec.name] for spec in program.spec.y}
+
+
+def adapt_norm_statistics(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
+    """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local, or else unchanged."""
+    if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
+        return model
+    return with_statistics_of(program, model, as_array(examples[0]), examples[1])
+
+
+def _store_norm_statistics(
+    runs: ObjectStore, run: RunRecord, number: int, program: Program, model: Model
+) -> ModelPointer | None:
+    """Store the model's normalisation statistics if they are local. The first write counts: another CPU may compute other bits."""
+    names = list_local_statistics(program.spec, run.input.norm_statistics)
+    if not names:
+        return None
+    body = weights.encode({name: model[name] for name in names})
+    stored = runs.put_once(keys.round_statistics(run.run_id, number), body).stored
+    return ModelPointer(key=stored.key, sha256=stored.sha256)

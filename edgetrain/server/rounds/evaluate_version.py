@@ -1,0 +1,172 @@
+"""Evaluate a published version in a run that has no rounds: on the imported test set, or on the data of sites or devices."""
+
+import tempfile
+from pathlib import Path
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import Manifest, ReportedRound, RoundRequest, RunRecord, TaskSpec
+from edgetrain.contracts.drift import EvaluationPoint
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric, metric_of
+from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.errors import InvalidRunInput, QuorumNotReached
+from edgetrain.federated import weights
+from edgetrain.models.detection.baselines import constant_metrics
+from edgetrain.models.detection.findings import findings_in
+from edgetrain.models.detection.scoring import average_precision
+from edgetrain.models.evaluation.evaluations import describe_run_evaluation, find_quality
+from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.models.evaluation.worsening import judge_worsening
+from edgetrain.models.runtime.frozen import Measured
+from edgetrain.models.runtime.metrics.evaluation import detections_in
+from edgetrain.models.runtime.metrics.tallies import assess_on, metrics_on
+from edgetrain.models.runtime.programs import SelfTrainingProgram
+from edgetrain.server.rounds.reported_metrics import sum_reports
+from edgetrain.server.rounds.run_thresholds import read_version_threshold
+from edgetrain.server.rounds.shared import RoundStores, list_caveats, read_run_index, read_spec, read_test_set
+from edgetrain.server.rounds.train_client import ProgramCache
+from edgetrain.server.state.fleet.attention import raise_attention
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.storage.base import read_record, read_verified, write_record
+
+
+def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord, request: RoundRequest) -> None:
+    """Evaluate the version that the run names as `base_version`, and write its metrics as `reported.json`, once.
+
+    Single examples and results by client go into `quality.json`, which an erasure replaces. A private version gets none.
+
+    Raises:
+        QuorumNotReached: no site or device has measured the version, or fewer than `min_clients`.
+    """
+    key = keys.reported_round(run.run_id, EVALUATION_ROUND)
+    if stores.runs.find(key) is None:
+        write_record(stores.runs, key, _measure_version(stores, programs, run, request))
+    if stores.devices is not None:
+        _signal_result(stores, stores.devices, run, read_record(stores.runs, key, ReportedRound))
+
+
+def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, reported: ReportedRound) -> None:
+    """Add the result to the version's chart. It needs attention while the latest result in any place is alarming."""
+    metric, manifest = main_metric(reported.metrics), _read_manifest(stores, run)
+    if metric not in reported.metrics:
+        return
+    evaluation = describe_run_evaluation(run, read_spec(stores, run.task, run.program_id), reported)
+    points, facts = devices.monitoring.list_evaluations(run.task, manifest.version), metric_of(metric)
+    if all(one.run_id != run.run_id for one in points):
+        earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
+        expected = manifest.metrics.get(metric, next(earlier, None))
+        is_alarming, summary = judge_worsening(
+            evaluation, metric, expected, manifest.lineage.get(METRICS_DEVIATION) or 0
+        )
+        point = EvaluationPoint(
+            at=run.created_at,
+            version=manifest.version,
+            run_id=run.run_id,
+            tested_by=evaluation.tested_by,
+            examples=evaluation.examples,
+            metric=metric,
+            title=facts.title,
+            is_share=facts.is_share,
+            value=reported.metrics[metric],
+            expected=expected,
+            is_alarming=is_alarming,
+            summary=summary,
+        )
+        devices.monitoring.add_evaluation(run.task, point)
+        points = sorted([*points, point], key=lambda one: one.at)
+        if expected is not None:
+            stores.measures.add("EvaluateModelWorsening", 100 * facts.worsening(point.value, expected), task=run.task)
+    latest = {one.tested_by: one for one in points}
+    if alarming := [one for one in latest.values() if one.is_alarming]:
+        raise_attention(devices, stores.models, run.task, max(alarming, key=lambda one: one.at))
+    else:
+        devices.monitoring.clear_attention(run.task, "evaluation", manifest.version)
+
+
+def _measure_version(
+    stores: RoundStores, programs: ProgramCache, run: RunRecord, request: RoundRequest
+) -> ReportedRound:
+    """Return the results on the imported test set, or the sum of those that sites or devices have reported."""
+    if not run.is_reported:
+        measured = _measure_test_set(stores, programs, run)
+        quality = find_quality(read_spec(stores, run.task, run.program_id), measured, "cloud")
+        if quality is not None and not is_private(_read_manifest(stores, run)):
+            write_record(stores.runs, keys.round_quality(run.run_id, EVALUATION_ROUND), RunQuality(quality=quality))
+        return drop_examples(measured)
+    reported = sum_reports(stores, run, request)
+    count, min_clients = len(reported.sites) + len(reported.devices), run.input.min_clients or 1
+    if not reported.metrics or count < min_clients:
+        causes = [f"{count} have shared metrics, and min_clients is {min_clients}"] if reported.metrics else []
+        raise QuorumNotReached(
+            f"version {run.input.base_version} was not measured: {'; '.join([*causes, *reported.remarks()])}"
+        )
+    return reported
+
+
+def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecord) -> ReportedRound:
+    """Measure the run's initial model on the stored test set, and return its metrics with an assessment, or a detector's findings."""
+    spec = read_spec(stores, run.task, run.program_id)
+    examples = weights.decode_as_views(read_test_set(stores, read_run_index(stores, run).test))
+    x, y = examples["x"], {spec.y[0].name: examples[spec.y[0].name]}
+    found = ReportedRound(
+        round=EVALUATION_ROUND,
+        metrics={},
+        examples=len(x),
+        sites=(),
+        clients=(),
+        spread={},
+        caveats=list_caveats(stores, run),
+    )
+    index = read_run_index(stores, run)
+    clients, owners = index.test_row_clients, index.test_row_owners
+    objects = y[spec.y[0].name]
+    if run.measured_as is not None and run.measured_as.model == "export":
+        measured = _measure_export(stores, run, spec, x, objects)
+        found = found.model_copy(update={"caveats": (*measured.caveats, *found.caveats)})
+        metrics, assessment, detections = measured.metrics, measured.assessment, measured.found
+    else:
+        program = programs.get(stores, run.task, run.program_id)
+        assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
+        model = weights.decode_as_views(
+            read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
+        )
+        if spec.kind == "detection":
+            metrics, assessment, detections = {}, None, tuple(detections_in(spec, program.infer(model, x)))
+        else:
+            metrics, detections = metrics_on(program, model, x, y), ()
+            assessment = assess_on(program, model, x, y, metrics, clients, owners)
+    if assessment is not None:
+        return found.model_copy(update={"metrics": metrics, "assessment": assessment})
+    metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
+    min_score = read_version_threshold(stores.models, run)
+    findings = findings_in(detections, objects, spec.labels, min_score, clients, owners)
+    return found.model_copy(update={"metrics": metrics, "findings": findings, "min_score": min_score})
+
+
+def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:
+    key = keys.model_file(run.task, run.input.base_version or 0, keys.MANIFEST_FILE)
+    return read_record(stores.models, key, Manifest)
+
+
+def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Array, y: Array) -> Measured:
+    """Measure the version's `model.tflite`. Raises `InvalidRunInput` if the stored examples cannot give it its input exactly."""
+    from edgetrain.server.state.live_comparison import (
+        measure_live,
+    )  # here, so that rounds do not import the readers of tables
+
+    manifest = _read_manifest(stores, run)
+    with tempfile.TemporaryDirectory() as folder:
+        if spec.own_metrics or spec.masked:
+            program = stores.models.get(keys.program_file(run.task, run.program_id, keys.PROGRAM_FILE))
+            Path(folder, keys.PROGRAM_FILE).write_bytes(program)
+        measured = measure_live(
+            stores.models, manifest, Path(folder), spec, x, y, read_run_index(stores, run), may_scale=False
+        )
+    if isinstance(measured, str):
+        raise InvalidRunInput(
+            f"version {manifest.version} cannot be measured in the cloud, because {measured}: "
+            "measure it on files, with `edgetrain evaluate --data`"
+        )
+    return measured

@@ -1,0 +1,38 @@
+"""FailRun: describe in one sentence why a run ended, and record it."""
+
+from contextlib import suppress
+from typing import Any
+
+from edgetrain.contracts import STARTED_BY, FailRunRequest, RunFailure, RunRow
+from edgetrain.errors import RunNotFound
+from edgetrain.keys import run_id_from
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.causes import failure_of
+
+
+def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
+    """Mark the run as failed, and return the error and the cause with which the execution should end.
+
+    The run's row is changed only if this execution runs the run: an execution that was refused
+    because its input differs must not fail another execution's run.
+    """
+    failure = failure_of(request.error, request.cause)
+    run_id = resolve_run_id(request.execution_arn, request.input)
+
+    def mark_failed(row: RunRow) -> RunRow:
+        if row.execution_arn != request.execution_arn:
+            return row
+        return row.model_copy(update={"status": "FAILED", "error": failure.error, "cause": failure.cause})
+
+    with suppress(RunNotFound):  # it failed before the run was created
+        stores.state_table.change_run(run_id, mark_failed)
+    was_handed_over = isinstance(request.input, dict) and STARTED_BY in request.input
+    if not was_handed_over:  # otherwise the execution that waits for this one records it
+        stores.measures.add("FailRunFailed", reason=failure.error)
+    return failure
+
+
+def resolve_run_id(execution_arn: str, given: Any) -> str:
+    """Return the run id in the execution's input `given`, or else the one derived from its name. The run need not exist."""
+    named = given.get("run_id") if isinstance(given, dict) else None
+    return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

@@ -1,0 +1,75 @@
+"""Secure aggregation: remove the masks from the sum of a round's updates (docs/secure_aggregation.md)."""
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.contracts import (
+    Cohort,
+    Masks,
+    ModelPointer,
+    NumberFormat,
+    Receipt,
+    RunRecord,
+    SealedRound,
+    SumQuestion,
+    TaskSpec,
+)
+from edgetrain.federated.headers import ByteSource
+from edgetrain.federated.masking.formats import count_elements
+from edgetrain.federated.masking.summing import UnmaskedSum
+from edgetrain.federated.weights import split_into_chunks
+from edgetrain.server.rounds.mask_seeds import build_keeper_request_fields
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.run_context import mask_keeper
+from edgetrain.storage.base import ObjectStore, open_verified
+
+#: Concurrent requests for parts of a sum of masks.
+PARTS_AT_ONCE: Final = 3
+
+
+def fetch_mask_sum(
+    stores: RoundStores,
+    run: RunRecord,
+    cohort: Cohort,
+    sealed: SealedRound,
+    accepted: Sequence[Receipt],
+    spec: TaskSpec,
+) -> ModelPointer | None:
+    """Ask the mask keeper for the sum of the `accepted` clients' masks, store it, and return a pointer to it.
+
+    Returns None if the run has no mask keeper. Repeating it stores the same bytes.
+
+    Raises:
+        MasksRefused: the keeper refuses to compute it.
+    """
+    size = cohort.number_format.masked_bytes
+    if not isinstance(run.masks, Masks) or size is None:
+        return None
+    keeper, fields = mask_keeper(stores), build_keeper_request_fields(run.masks, cohort) | {"masked_bytes": size}
+    seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
+    questions = [
+        SumQuestion(**fields, seeds=seeds, first=start, count=stop - start)
+        for start, stop in split_into_chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
+    ]
+    writer = stores.runs.writer(keys.mask_sum(run.run_id, sealed.round))
+    try:
+        with ThreadPoolExecutor(PARTS_AT_ONCE) as pool:
+            for first in range(0, len(questions), PARTS_AT_ONCE):  # so that no more of them are in memory
+                for part in pool.map(keeper.masks, questions[first : first + PARTS_AT_ONCE]):
+                    writer.write(part)
+        stored = writer.finish().stored
+    finally:
+        writer.abort()
+    return ModelPointer(key=stored.key, sha256=stored.sha256)
+
+
+def unmask_partial_sums(
+    store: ObjectStore, partials: Sequence[ByteSource], masks: ModelPointer | None, number_format: NumberFormat
+) -> Sequence[ByteSource]:
+    """Return partial sums in the format of unmasked updates. `masks` points to the keeper's sum of masks; it is None for peers."""
+    if number_format.masked_bytes is None:
+        return partials
+    found = None if masks is None else open_verified(store, masks.key, masks.sha256)
+    return [UnmaskedSum(partials, found, number_format.masked_bytes)]

@@ -1,0 +1,183 @@
+"""Devices and browsers, which ask for work when they like, and may drop out."""
+
+from edgetrain import keys
+from edgetrain.common.at_once import map_at_once
+from edgetrain.contracts import (
+    Cohort,
+    InviteDevicesRequest,
+    LastEvaluation,
+    Receipt,
+    RoundRequest,
+    RunRecord,
+    SealedRound,
+    SealRoundRequest,
+    Tally,
+)
+from edgetrain.contracts.privacy.masks import too_few_masked
+from edgetrain.contracts.tickets import place_of
+from edgetrain.errors import QuorumNotReached
+from edgetrain.federated import invitations
+from edgetrain.federated.fleet.pace import Census, Group
+from edgetrain.federated.fleet.sleep import compute_waking_seconds
+from edgetrain.server.rounds.participants.base import (
+    CollectedUpdates,
+    InvitationResult,
+    MetricReports,
+    Participants,
+    choose_concurrency,
+)
+from edgetrain.server.rounds.participants.measuring import build_measuring_request, select_measuring_receipts
+from edgetrain.server.rounds.participants.remote import (
+    build_open_round,
+    collect_tickets,
+    get_max_device_rounds,
+    read_tickets,
+)
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.sites import Wake
+from edgetrain.server.state.run_history import list_measuring_devices
+from edgetrain.storage.base import find_record, read_record
+
+
+class Devices(Participants):
+    """Devices and browsers, which get a ticket for a round. One that drops out is not refused."""
+
+    are_known_to_run = False
+
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
+        """Open the round unless it is sealed. With `request.is_last`, open the final evaluation if enough devices can take part."""
+        run, number = self.run, request.round
+        census = Census(stores.tickets.pollers.current(now))
+        available = _estimate_available_devices(stores, run, number, census.group(run.task))
+        goal = self._count_expected_tallies(stores, number) if request.is_last else None
+        if goal == 0 or (goal is None and stores.state_table.is_sealed(run.run_id, number)):
+            return InvitationResult(available, is_done=True)
+        row = build_open_round(stores, run, request, available, now)
+        if run.devices_report:
+            is_last_round = goal is None and number >= stores.state_table.run(run.run_id).rounds
+            measuring = build_measuring_request(run, number, request.work, is_last_round=is_last_round)
+            row = row.model_copy(update={"measuring": measuring})
+        if goal is not None:
+            deadline = row.deadline if run.input.is_evaluation else now + self.silence_seconds
+            row = row.model_copy(update={"goal": goal, "deadline": deadline})
+        if run.input.same_devices_as is not None:
+            same = list_measuring_devices(stores.runs, run.input.same_devices_as)
+            if not same:  # that run was deleted meanwhile
+                return InvitationResult(available, is_done=True)
+            row = row.model_copy(update={"only_devices": same, "goal": len(same), "share": 1.0})
+        deadline = row.deadline + compute_waking_seconds(census, run.task)
+        opened = stores.tickets.open(row.model_copy(update={"deadline": deadline}))
+        return InvitationResult(available, is_done=opened.closed or opened.received >= opened.round.goal)
+
+    def _count_expected_tallies(self, stores: RoundStores, number: int) -> int:
+        """Return how many devices the final evaluation waits for: 0 if it is done, or if they are too few for secure aggregation."""
+        if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
+            return 0
+        if self.run.input.is_evaluation:
+            return self.run.input.most_updates
+        able = len(self._read_measuring_receipts(stores, number))
+        return able if self.run.masks is None or able >= self.run.masks.fewest else 0
+
+    def _read_measuring_receipts(self, stores: RoundStores, number: int) -> list[Receipt]:
+        """Return the receipts of the devices in sealed round `number` whose evaluations are summed."""
+        sealed = read_record(stores.runs, keys.sealed_round(self.run.run_id, number), SealedRound)
+        return select_measuring_receipts(sealed.accepted)
+
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
+        """Accept or refuse each update that devices and browsers have sent so far. The round stays open."""
+        return collect_tickets(stores, cohort, {})
+
+    def describe_absence(self, own: CollectedUpdates) -> str:
+        """Explain, for a quorum error, that too few devices came or sent an update in time; return "" if neither is the case."""
+        given, silent = self.run.input, own.tickets - len(own.verdicts)
+        if not own.tickets:
+            turnout = "no device or browser came"
+        elif silent:
+            turnout = f"{silent} of the {own.tickets} devices and browsers that came sent no update"
+        elif own.tickets < given.most_updates - given.functions:
+            turnout = f"only {own.tickets} of {given.devices} devices and browsers came"
+        else:
+            return ""
+        return (
+            f"{turnout} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train --task "
+            f"{self.run.task}` prints on the devices, and resume the run when they are ready"
+        )
+
+    def require_quorum(self, own: CollectedUpdates, number: int) -> None:
+        """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in round `number`."""
+        accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
+        if accepted < wanted:
+            raise QuorumNotReached(
+                f"round {number}: {accepted} updates of devices and browsers were accepted, min_devices is {wanted}: resume the run when "
+                "more of them are online"
+            )
+
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
+        """Stop accepting updates from devices and browsers, and return the round's final receipts and refusals.
+
+        `first` is the earlier result of `collect`. Its receipts are not checked again, and those that arrived since then still count.
+        """
+        counted = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
+        return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, counted)
+
+    def compute_total_weight(self, weight: int) -> int | None:
+        """Return None: the whole population of devices is unknown."""
+        return None
+
+    def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+        """Return the final evaluation, if devices report metrics. Its time limit is the heartbeat timeout of a round."""
+        return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
+
+    def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
+        """Read the evaluation tallies of only the devices that have a receipt, so that the set is final, as the mask keeper requires."""
+        run, number = self.run, request.round
+        receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
+        if request.is_last:
+            counted = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
+            receipts = select_measuring_receipts(
+                row.receipt for row in read_tickets(stores, request, counted) if row.receipt
+            )
+        clients = [receipt.client for receipt in receipts]
+
+        def read_tally(client: str) -> Tally | None:
+            return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
+
+        found = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
+        return MetricReports(
+            build_measuring_request(run, number, request.work),
+            {client: tally for client, tally in found.items() if tally is not None},
+            _explain_missing_tallies(run, len(able)),
+            {client: "it has sent no tally" for client, tally in found.items() if tally is None},
+        )
+
+
+def _explain_missing_tallies(run: RunRecord, able: int) -> str:
+    """Explain why no device has sent an evaluation tally. `able` is the number of the round's devices that have test examples."""
+    if run.input.is_evaluation:
+        return (
+            f"no device has measured it within --device-wait: `edgetrain device train --task {run.task}` has to run on devices with "
+            "enough examples to hold some out, whose owners share metrics"
+        )
+    if not able:
+        return (
+            "no device has measured the model: a device needs enough examples to hold some out, an owner who shares metrics, "
+            "and a version of Edgetrain that can measure"
+        )
+    if run.masks is not None and able < run.masks.fewest:
+        return too_few_masked(able, run.masks.fewest)
+    return "no device has answered the last evaluation within half of --device-wait"
+
+
+def _estimate_available_devices(stores: RoundStores, run: RunRecord, number: int, group: Group) -> int:
+    """Estimate how many of the polling devices could join round `number`, from the registry rows of a sample of them."""
+    ready = sum(
+        client.set_aside_at is None
+        and invitations.find_reason_to_wait(client.availability) is None
+        and client.may_join(run.run_id, number, get_max_device_rounds(run))
+        for client in stores.tickets.some_checked_in(run.task, (row.client for row in group.sample))
+    )
+    return round(ready / group.sampling)

@@ -1,0 +1,110 @@
+"""Sites, which are woken for every round, and measure its models."""
+
+from dataclasses import replace
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    Cohort,
+    InviteDevicesRequest,
+    LastEvaluation,
+    PeerMasks,
+    RoundRequest,
+    SealedRound,
+    SealRoundRequest,
+)
+from edgetrain.server.rounds.participants.base import CollectedUpdates, InvitationResult, MetricReports, Participants
+from edgetrain.server.rounds.participants.remote import build_open_round, collect_tickets, describe_stored_file
+from edgetrain.server.rounds.participants.site_rounds import (
+    build_site_terms,
+    choose_local_baseline,
+    invite_sites,
+    refuse_missing_updates,
+    require_same_column_order,
+)
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.site_work import outcomes_of, tallies_in
+from edgetrain.server.state.fleet.sites import Wake
+from edgetrain.server.state.run_context import site_store
+from edgetrain.server.state.run_history import last_updates
+from edgetrain.storage.base import read_record
+
+
+class Sites(Participants):
+    """The sites that a run names. Each has a receipt or a refusal in the end."""
+
+    def invite(
+        self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None
+    ) -> InvitationResult:
+        """Give the sites a round's training, or the evaluation of the last round's model."""
+        assert wake is not None, "InviteDevices can wake sites"  # noqa: S101
+        run, number, count = self.run, request.round, len(self.run.input.sites)
+        final_key = keys.reported_round if request.is_last else keys.sealed_round
+        if stores.runs.find(final_key(run.run_id, number)) is not None:
+            return InvitationResult(count, is_done=True)
+        opened = build_open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
+        counted, first = last_updates(stores.runs, run, number if request.is_last else number - 1), None
+        terms = build_site_terms(run, number, request.work)
+        if request.is_last and not run.input.is_evaluation:
+            first = describe_stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
+            terms = terms.model_copy(update={"alone": choose_local_baseline(stores, run, number)})
+        return InvitationResult(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
+
+    def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
+        """Judge the sites' updates, and refuse each site that has sent none.
+
+        Raises:
+            ColumnsDiffer: the sites read their tables in different orders.
+        """
+        sent, terms = collect_tickets(stores, cohort, {}), build_site_terms(self.run, cohort.round, "train")
+        outcomes = outcomes_of(site_store(stores), terms)
+        require_same_column_order(self.run.task, outcomes)
+        silent = refuse_missing_updates(terms, outcomes, sent.verdicts, are_peers=isinstance(self.run.masks, PeerMasks))
+        return replace(sent, verdicts=(*sent.verdicts, *silent), outcomes=outcomes)
+
+    def close(
+        self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: CollectedUpdates
+    ) -> CollectedUpdates:
+        """Return the result of `collect` unchanged: the sites' deadline has already passed."""
+        return first
+
+    def describe_absence(self, own: CollectedUpdates) -> str:
+        """Explain that secure aggregation among peers needs every site, or return "" if the sites are not peers."""
+        if not isinstance(self.run.masks, PeerMasks):
+            return ""
+        return (
+            "the sites mask against each other, so there is no sum without all of them: "
+            f"`edgetrain runs resume {self.run.run_id}` goes on when they are back"
+        )
+
+    def compute_total_weight(self, weight: int) -> int | None:
+        """Return the number of sites with uniform weighting.
+
+        With weighting by examples, return the round's `weight` if the quorum is all sites, and None otherwise.
+        """
+        given = self.run.input
+        if given.strategy.weighting == "uniform":
+            return len(given.sites)
+        return weight if given.quorum == len(given.sites) else None
+
+    @property
+    def silence_seconds(self) -> int:
+        """Return the whole wait, so that the state machine expects no heartbeat: sites cannot send one while they train."""
+        return self.run.input.device_wait_seconds
+
+    def plan_last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
+        """Return the round and the time limit for the sites' evaluation of the final model, which is always planned."""
+        return LastEvaluation(round=rounds_done, seconds=self.run.input.device_wait_seconds)
+
+    def read_reports(self, stores: RoundStores, request: RoundRequest) -> MetricReports:
+        """Return the sites' tallies and own metrics from a sealed round, or from the final evaluation if `request.is_last`."""
+        terms = build_site_terms(self.run, request.round, request.work)
+        if request.is_last:
+            outcomes = outcomes_of(site_store(stores), terms)
+        else:
+            outcomes = read_record(stores.runs, keys.sealed_round(request.run_id, request.round), SealedRound).sites
+        own = {one.site: one.result.own for one in outcomes if one.result is not None and one.result.own is not None}
+        tallies, left_out = tallies_in(outcomes), {}
+        if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
+            silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
+            left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
+        return MetricReports(terms, tallies, "no site shares metrics", left_out, own)

@@ -1,0 +1,52 @@
+"""Find a run's position: its next round, if it has one."""
+
+from edgetrain import keys
+from edgetrain.contracts import EvaluatedRound, LastEvaluation, ReportedRound, RunPosition, RunRecord, RunRow
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.server.rounds.participants import get_awaited_participants
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.reachable import find_waking_seconds
+from edgetrain.storage.base import read_record
+
+
+def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
+    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target metric or its budget.
+
+    A finished round that the run's row does not count yet is repeated, from its records.
+    """
+    position = _find_position(stores, record, row)
+    if (last := position.last_evaluation) is None:
+        return position
+    seconds = last.seconds + find_waking_seconds(stores.tickets, record.input, now)
+    return position.model_copy(update={"last_evaluation": LastEvaluation(round=last.round, seconds=seconds)})
+
+
+def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
+    """Return the position as it is if no device sleeps."""
+    rounds_done = row.rounds_done
+    if record.input.is_evaluation:
+        evaluation = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
+        return RunPosition(
+            run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=evaluation
+        )
+    more = rounds_done < row.rounds
+    if more and rounds_done and record.input.may_end_early:
+        last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
+        reached = record.input.target is not None and record.input.target.reached_by(
+            last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
+        )
+        more = not reached and (last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars))
+    return RunPosition(
+        run_id=record.run_id,
+        next_round=rounds_done + 1,
+        more_rounds=more,
+        is_private=record.input.privacy is not None,
+        last_evaluation=None if more else get_awaited_participants(record).plan_last_evaluation(rounds_done),
+    )
+
+
+def _read_reported_metrics(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
+    """Return the metrics that sites or devices reported for the model of round `number`; empty if they do not report."""
+    if not run.is_reported or not number:
+        return {}
+    return read_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound).metrics

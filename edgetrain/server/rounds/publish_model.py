@@ -1,0 +1,229 @@
+"""PublishModel: publish the run's last or best global model as a version in the registry."""
+
+import hashlib
+import time
+from collections.abc import Iterable, Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    DetectorSpec,
+    EvaluatedRound,
+    FileEntry,
+    Manifest,
+    ModelPointer,
+    PublishedModel,
+    PublishModelRequest,
+    ReportedRound,
+    RowResult,
+    RunRecord,
+    RunRow,
+    TaskSpec,
+)
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.detectors import DOUBT_SCORE, TRAINER_MIN_SCORE
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
+from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.federated.learners.base import StandaloneLearner
+from edgetrain.federated.learners.registry import create_learner
+from edgetrain.federated.privacy.example_origins import add_example_lineage
+from edgetrain.federated.privacy.origins import redact_lineage
+from edgetrain.federated.templates import fill_template
+from edgetrain.federated.weights import decode_as_views, encode
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.inference.made_up_inputs import make_self_test
+from edgetrain.server.rounds.best_round import read_kept_round
+from edgetrain.server.rounds.run_thresholds import read_base_thresholds
+from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_privacy
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
+
+
+def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: Clock = time.time) -> PublishedModel:
+    """Store program, weights and frozen model under the next version number, and finally the manifest, which makes the version valid.
+
+    Raises:
+        InvalidRunInput: the run is not private, and its data have a privacy budget by now.
+    """
+    run = read_run_record(stores.runs, request.run_id)
+    row = stores.state_table.run(run.run_id)
+    if run.input.base_version is not None and run.input.is_evaluation:
+        return _end_evaluation(stores, run, run.input.base_version)
+    last = read_kept_round(stores.runs, run, row.rounds_done)
+    # A completed run that got more rounds publishes again.
+    owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
+    require_privacy(stores, run.input)
+    reported = _read_reported_round(stores, run, last)
+    min_score, doubt_score = _resolve_thresholds(stores, run, reported if last.min_score is None else last)
+    files = _build_version_files(stores, run, last, min_score)
+    measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
+    quality = None if measured is None else measured.quality
+    metrics = last.metrics or reported.metrics
+    scores = {} if doubt_score is None else {DOUBT_SCORE: doubt_score}
+    if run.trainer is not None and read_spec(stores, run.task, run.program_id).kind == "detection":
+        scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
+    lineage = add_example_lineage(_build_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
+    if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
+        lineage[METRICS_DEVIATION] = reported.deviation
+    version = stores.state_table.claim_version(run.task, owner)
+    manifest = Manifest(
+        task=run.task,
+        version=version,
+        created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
+        files=tuple(_store_version_file(stores, run.task, version, name, body) for name, body in files.items()),
+        metrics=metrics,
+        lineage=lineage,
+    )
+    key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
+    write_record(stores.models, key, manifest)
+    row = stores.state_table.change_run(run.run_id, lambda row: _set_published_version(row, version, run.input.promote))
+    stores.measures.add("PublishModelPublished")
+    promote = run.input.promote and row.promotion is None
+    return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
+
+
+def _end_evaluation(stores: RoundStores, run: RunRecord, version: int) -> PublishedModel:
+    """Mark a run that only evaluates `version` as succeeded. Nothing is published: the reply names that version."""
+    metrics = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound).metrics
+    result = RowResult(round=EVALUATION_ROUND, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
+    ended = {"status": "SUCCEEDED", "result": result, "error": None, "cause": None}
+    stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended))
+    key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
+    return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, metrics=metrics)
+
+
+def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
+    """Return the row of a run that has published a version. With `promote`, the run ends only when PromoteResult has decided."""
+    promotion = row.promotion if row.model_version == version else None
+    row = row.model_copy(update={"model_version": version, "promotion": promotion})
+    if promote and promotion is None:
+        return row
+    return row.model_copy(update={"status": "SUCCEEDED", "error": None, "cause": None})
+
+
+def _read_reported_round(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
+    """Return the metrics that sites or devices reported for the published round, or the server's evaluation if they do not report."""
+    key = keys.reported_round(run.run_id, last.closed.round)
+    return read_record(stores.runs, key, ReportedRound) if last.is_reported else last
+
+
+def _resolve_thresholds(
+    stores: RoundStores, run: RunRecord, measured: ReportedRound | EvaluatedRound
+) -> tuple[float | None, float | None]:
+    """Return a detector's score threshold, and the score below which a detection counts as uncertain.
+
+    They are the measured ones, or else those of the version that the run started from, which a private run does not inherit.
+    """
+    if measured.min_score is None:
+        return read_base_thresholds(stores.models, run)
+    return measured.min_score, measured.doubt_score
+
+
+def _read_version_weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
+    """Return the weights file to publish: without auxiliary tensors, and with the normalisation statistics used in its evaluation."""
+    body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
+    if last.statistics is None:
+        return encode(drop_auxiliary_tensors(decode_as_views(body))) if run.client.further or run.learner else body
+    return encode(
+        drop_auxiliary_tensors(decode_as_views(body))
+        | decode_as_views(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
+    )
+
+
+def _build_version_files(
+    stores: RoundStores, run: RunRecord, last: EvaluatedRound, min_score: float | None
+) -> dict[str, bytes | ModelPointer]:
+    """Return the files of a version. There is no frozen model if a network has no template.
+
+    Weights that need no change are returned as a pointer, so that they are never in memory.
+    `min_score` replaces the score threshold with which a detector was built.
+    """
+
+    def read_built(name: str) -> bytes:
+        return stores.models.get(keys.program_file(run.task, run.program_id, name))
+
+    spec_body = read_built(keys.SPEC_FILE)
+    spec = parse_record(spec_body, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    if spec.learner is not None and not spec.is_standalone:  # an ordinary network, which earlier devices can run
+        spec_body = (spec.model_copy(update={"learner": None}).model_dump_json(indent=2) + "\n").encode()
+    files: dict[str, bytes | ModelPointer] = {
+        keys.WEIGHTS_FILE: last.closed.next,
+        spec.program_file: read_built(spec.program_file),
+        keys.SPEC_FILE: spec_body,
+    }
+    if spec.frozen or run.learner or run.client.further or last.statistics is not None:
+        files[keys.WEIGHTS_FILE] = weights = _read_version_weights(stores, run, last)
+    if spec.has_model_file:
+        if spec.learner is not None and isinstance(learner := create_learner(spec), StandaloneLearner):
+            frozen = learner.export(decode_as_views(weights))
+        else:
+            frozen = fill_template(read_built(keys.TEMPLATE_FILE), spec, decode_as_views(weights))
+        files[keys.MODEL_FILE] = frozen
+        if (test := make_self_test(frozen, spec)) is not None:
+            files[keys.SELF_TEST_FILE] = test
+        if spec.kind == "detection":
+            files[keys.DETECTOR_FILE] = _set_detector_threshold(read_built(keys.DETECTOR_FILE), min_score)
+    if stores.runs.find(reference := keys.round_reference(run.run_id, last.closed.round)) is not None:
+        files[keys.REFERENCE_FILE] = stores.runs.get(reference)
+    for name in (keys.LICENSE_FILE, keys.NOTICES_FILE):
+        if stores.models.find(keys.program_file(run.task, run.program_id, name)) is not None:
+            files[keys.LICENSE_FILE] = read_built(name)
+    return files
+
+
+def _set_detector_threshold(detector: bytes, min_score: float | None) -> bytes:
+    """Return a detector's JSON description with `min_score` as its score threshold; unchanged if that is None."""
+    if min_score is None:
+        return detector
+    chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
+    return (chosen.model_dump_json(indent=2) + "\n").encode()
+
+
+def _store_version_file(
+    stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer
+) -> FileEntry:
+    """Store one file of a version, from bytes or as a verified copy of a run's model, and return its entry for the manifest."""
+    key = keys.model_file(task, version, name)
+    if isinstance(body, ModelPointer):
+        size = copy_verified(stores.runs, body.key, body.sha256, stores.models, key).size
+        return FileEntry(name=name, key=key, sha256=body.sha256, size=size)
+    if not stores.models.put_once(key, body).created and name == keys.SELF_TEST_FILE:
+        body = stores.models.get(key)  # an earlier attempt's processor may have rounded its answer differently
+    return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+
+def _build_lineage(
+    run: RunRecord,
+    last: EvaluatedRound,
+    files: Iterable[str],
+    scores: Mapping[str, float],
+    quality: Quality | Assessment | None,
+    metrics: Iterable[str],
+) -> dict[str, Any]:
+    """Return the manifest's lineage: the run, data and program that made the version, its quality, and its privacy loss."""
+    base, privacy = run.input.base_version, last.closed.privacy
+    lineage = {
+        "architecture": "federated",
+        "run_id": run.run_id,
+        "round": last.closed.round,
+        "dataset_id": run.dataset_id,
+        "program_id": run.program_id,
+        "execution_arn": run.execution_arn,
+        "code_version": run.code_version,
+        **({} if base is None else {"base_version": base}),
+        **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
+        **({} if run.learner is None else {"learner": run.method}),
+        **scores,
+        **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
+        **({"keep": run.input.keep} if run.input.keep == "best" else {}),
+        **({TEST_PART: "half"} if run.divides_test_set else {}),
+        **lineage_of(quality),
+    }
+    if privacy is None:
+        return lineage
+    if run.origins is None or privacy.model is None:  # an earlier version began the run
+        return {**lineage, "epsilon": privacy.epsilon, "delta": privacy.delta}
+    return redact_lineage(lineage, files, run.origins, privacy.model)

@@ -1,0 +1,131 @@
+"""Record the metrics that sites or devices report. They measure a model when they get it: in the next round, or in a last evaluation."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from edgetrain import keys
+from edgetrain.contracts import ClientEvaluation, ReportedRound, RoundRequest, RunRecord, TaskSpec
+from edgetrain.errors import MasksRefused
+from edgetrain.federated.sums.tallies import TallySum, sum_tallies
+from edgetrain.models.runtime.metrics.evaluation import personal_spread_of, spread_of
+from edgetrain.models.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
+from edgetrain.models.runtime.metrics.tallies import (
+    Tally,
+    assess_tally,
+    contradiction_in,
+    examples_of,
+    findings_at,
+    metrics_of,
+    tally_size,
+    thresholds_in,
+)
+from edgetrain.server.rounds.participants import get_awaited_participants
+from edgetrain.server.rounds.participants.base import MetricReports
+from edgetrain.server.rounds.participants.measuring import wants_metrics
+from edgetrain.server.rounds.run_thresholds import read_version_threshold, resolve_threshold
+from edgetrain.server.rounds.shared import RoundStores, read_spec
+from edgetrain.storage.base import write_record
+
+
+def record_reported_metrics(stores: RoundStores, run: RunRecord, request: RoundRequest) -> None:
+    """Write `reported.json` of the model that clients have measured in this round or evaluation, once."""
+    number = _get_measured_round(request)
+    key = keys.reported_round(run.run_id, number)
+    if wants_metrics(run, request.round, request.work) and stores.runs.find(key) is None:
+        write_record(stores.runs, key, sum_reports(stores, run, request))
+
+
+def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
+    """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation, and return their metrics."""
+    number = _get_measured_round(request)
+    reports = get_awaited_participants(run).read_reports(stores, request)
+    spec = read_spec(stores, run.task, run.program_id)
+    from_devices = not run.input.sites
+    summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
+    total, left_out = summed.total, {**reports.left_out, **summed.left_out}
+    clients = _list_client_evaluations(reports)
+    make_record = partial(
+        ReportedRound,
+        round=number,
+        sites=() if from_devices else summed.clients,
+        devices=summed.clients if from_devices else (),
+        left_out=left_out,
+        clients=clients,
+        spread=spread_of(clients),
+        personal_spread=personal_spread_of(clients),
+    )
+    if total is None:
+        return make_record(metrics={}, examples=0, why=_explain_missing_metrics(run, reports, summed, left_out))
+
+    is_noisy = not from_devices and has_noise(spec, total)
+    deviation, findings, assessment = None, None, None
+    if not is_noisy:
+        metrics = metrics_of(spec, total, constant_box=from_devices)
+    elif (noisy := noisy_accuracy_of(spec, total)) is not None:
+        metrics, deviation = noisy.metrics, noisy.deviation
+    else:
+        metrics = {}
+    min_score, doubt_score = thresholds_in(spec, total, constant_box=from_devices) or (None, None)
+    is_final = reports.terms.work == "evaluate"
+    if is_final and spec.kind == "detection":
+        if run.input.is_evaluation:
+            min_score, doubt_score = read_version_threshold(stores.models, run), None
+        published, _ = resolve_threshold(stores.models, run, min_score, "test")
+        findings = findings_at(spec, total, published, constant_box=from_devices)
+    elif is_final and metrics and not is_noisy:
+        assessment = assess_tally(spec, total).model_copy(update={"tested_by": "devices" if from_devices else "sites"})
+    return make_record(
+        metrics=metrics,
+        deviation=deviation,
+        examples=examples_of(total),
+        min_score=min_score,
+        doubt_score=doubt_score,
+        findings=findings,
+        assessment=assessment,
+    )
+
+
+def _get_measured_round(request: RoundRequest) -> int:
+    """Return the round whose model the clients have measured. While they train, that is the previous round."""
+    return request.round if request.is_last else request.round - 1
+
+
+def _sum_valid_tallies(stores: RoundStores, spec: TaskSpec, reports: MetricReports, *, from_devices: bool) -> TallySum:
+    """Sum the tallies that do not contradict themselves. If there is no usable sum, `total` is None and `why` has the reason."""
+    size = tally_size(spec, constant_box=from_devices)
+
+    def find_tally_problem(tally: Tally) -> str | None:
+        if not from_devices and has_noise(spec, tally):
+            return None  # counts with noise need not be consistent
+        return contradiction_in(spec, tally, constant_box=from_devices)
+
+    try:
+        summed = sum_tallies(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem)
+    except MasksRefused as error:
+        summed = TallySum(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
+    if summed.total is not None and examples_of(summed.total) < 1:
+        summed = replace(summed, total=None, why="the tallies have no examples")
+    return summed
+
+
+def _list_client_evaluations(reports: MetricReports) -> tuple[ClientEvaluation, ...]:
+    """Return the metrics of each site that also shares its individual results."""
+    return tuple(
+        ClientEvaluation(
+            client=site,
+            examples=one.examples,
+            metrics=dict(one.metrics.items()),
+            personal=None if one.personal is None else dict(one.personal.items()),
+        )
+        for site, one in reports.own.items()
+    )
+
+
+def _explain_missing_metrics(
+    run: RunRecord, reports: MetricReports, summed: TallySum, left_out: Mapping[str, str]
+) -> str | None:
+    """Explain why the sites or devices have reported no usable metrics."""
+    if run.site_needs is not None and run.site_needs.noisy and reports.terms.work == "train":
+        return "sites with a privacy budget measure only the last model"
+    return summed.why if reports.tallies or left_out else reports.why_none

@@ -1,0 +1,153 @@
+"""ReservePrivacy: charge a private round to the data's budget before any training, reserve the run's other rounds, and draw the clients."""
+
+import hashlib
+import secrets
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    ADAPTIVE,
+    ClosedRound,
+    ModelPrivacy,
+    PrivacyBudget,
+    PrivacySettings,
+    ReservedRound,
+    RoundPrivacy,
+    RoundRequest,
+    RunRecord,
+    RunShare,
+    Uses,
+)
+from edgetrain.errors import DataInvalid, PrivacyBudgetSpent
+from edgetrain.federated import sampling
+from edgetrain.federated.privacy.accounting import compute_epsilon, compute_privacy_loss, get_noise_multiplier
+from edgetrain.federated.privacy.budgets import charge_run
+from edgetrain.federated.privacy.norm_limits import INITIAL_CLIP_NORM
+from edgetrain.federated.privacy.private_sums import derive_seed
+from edgetrain.server.rounds.private_round import OpenSeedStore, read_secret
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.privacy_budgets import Describe, charged_devices, running_runs
+from edgetrain.server.state.run_history import read_index_of, read_run_record
+from edgetrain.server.validation.run import share_of_run
+from edgetrain.storage.base import ObjectStore, find_record, read_record, write_record
+
+SECRET_BYTES = 32
+
+
+def reserve_privacy(
+    stores: RoundStores, request: RoundRequest, *, seeds: OpenSeedStore | None = None, describe: Describe | None = None
+) -> dict[str, int]:
+    """Write the round's privacy parameters, once. Returns how many clients were drawn.
+
+    A round is charged once, however often its run is retried or resumed. `seeds` opens the store with the run's secret, by default
+    `stores.runs`. `describe` looks up the executions of other runs, so that a stopped run loses its reservation in the budget.
+
+    Raises:
+        PrivacyBudgetSpent: with this round the run would exceed its epsilon, or the data's budget has no room for its remaining rounds.
+        InvalidRunInput: no amount of noise gives the run its epsilon.
+        DataInvalid: the run's secret has changed.
+    """
+    key = keys.round_privacy(request.run_id, request.round)
+    reserved = find_record(stores.runs, key, ReservedRound)
+    if reserved is None:
+        reserved = write_record(
+            stores.runs, key, _reserve_round(stores, seeds() if seeds else stores.runs, request, describe)
+        )
+    elif reserved.privacy.model is not None:  # a resumed run may have lost its reservation
+        _charge_budget(stores, stores.state_table.run(request.run_id).task, reserved.privacy.model.share, describe)
+    return {"drawn": len(reserved.clients)}
+
+
+def _reserve_round(
+    stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
+) -> ReservedRound:
+    """Sample the round's clients, check the run's epsilon, charge the privacy budget, and return the round's privacy parameters."""
+    run, number = read_run_record(stores.runs, request.run_id), request.round
+    settings = run.input.privacy
+    if settings is None:
+        raise DataInvalid(f"run {run.run_id!r} is not private: expected privacy in its input")
+    index = read_index_of(stores.data, run)
+    before = None
+    if number > 1:
+        before = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
+    secret, secret_sha256 = _read_or_create_secret(seeds, run, before)
+    drawn = sampling.draw_poisson_sample(index.clients, run.input.functions, derive_seed(secret, "clients", number))
+    share = _find_prior_share(run, len(index.clients), before)
+    is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
+    share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
+    epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
+    if settings.epsilon is not None and epsilon > settings.epsilon:
+        raise PrivacyBudgetSpent(
+            f"round {number} would bring run {run.run_id!r} to epsilon {epsilon:.3g}, but its input allows {settings.epsilon:g}: start "
+            "another run from its model (base_version)"
+        )
+    privacy = RoundPrivacy(
+        clip_norm=_choose_clip_norm(stores, run, settings, number),
+        noise_multiplier=get_noise_multiplier(run.input, share),
+        where=settings.where,
+        sampling_probability=run.input.functions / len(index.clients) if run.input.functions else 1.0,
+        expected_clients=run.input.clients_per_round,
+        epsilon=epsilon,
+        delta=settings.delta,
+        seed_sha256=secret_sha256,
+        model=_compute_model_privacy(run, share, settings.delta, is_measured=is_measured),
+    )
+    _charge_budget(stores, run.task, share, describe)
+    return ReservedRound(privacy=privacy, clients=tuple(client.client for client in drawn))
+
+
+def _read_or_create_secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> tuple[bytes, str]:
+    """Return the run's secret, which its first round generates, and its SHA-256."""
+    if before is not None:
+        return read_secret(seeds, run.run_id, before), before.seed_sha256
+    seeds.put_once(keys.noise_seed(run.run_id), secrets.token_bytes(SECRET_BYTES))
+    secret = seeds.get(keys.noise_seed(run.run_id))
+    return secret, hashlib.sha256(secret).hexdigest()
+
+
+def _find_prior_share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
+    """Return the run's entry for the privacy accountant, as it was before this round. In the first round, the noise is calibrated.
+
+    `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
+    """
+    if before is not None and before.model is not None:
+        return before.model.share
+    given = run.input
+    if before is not None and given.privacy is not None:
+        noise = {"epsilon": None, "noise_multiplier": before.noise_multiplier}
+        given = given.model_copy(update={"privacy": given.privacy.model_copy(update=noise)})
+    share = share_of_run(run.run_id, given, clients, run.origins)
+    if run.origins is None:  # an earlier version began the run, and charges devices for every round
+        probability = 1.0 if given.devices else share.sampling_probability
+        return share.model_copy(update={"clients": None, "sampling_probability": probability})
+    return share.model_copy(update={"measurements": 0})
+
+
+def _compute_model_privacy(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
+    """Return the privacy loss of the round's model, including that of the task's column statistics and of the versions it descends from."""
+    if run.origins is None:
+        return None
+    loss = None if run.origins.unprotected else compute_privacy_loss(run.origins.earlier.including(share), delta)
+    return ModelPrivacy(share=share, loss=loss, is_measured=is_measured)
+
+
+def _choose_clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
+    """Return the clip norm of round `number`: the fixed one, or with adaptive clipping the one that the previous round computed."""
+    if settings.clip_norm != ADAPTIVE:
+        return float(settings.clip_norm)
+    if number == 1:
+        return INITIAL_CLIP_NORM
+    closed = read_record(stores.runs, keys.closed_round(run.run_id, number - 1), ClosedRound)
+    assert closed.privacy is not None, "the record of a private round has its epsilon"  # noqa: S101
+    return closed.privacy.next_clip_norm
+
+
+def _charge_budget(stores: RoundStores, task: str, share: RunShare, describe: Describe | None) -> None:
+    """Charge the run's rounds so far to the task's privacy budget, and reserve its remaining rounds."""
+    reserving = share.model_copy(update={"reserved": max(share.rounds, stores.state_table.run(share.run_id).rounds)})
+
+    def apply_charge(budget: PrivacyBudget) -> PrivacyBudget:
+        devices = [] if budget.epsilon is None else charged_devices(stores.tickets, budget)
+        others = budget.model_copy(update={"runs": tuple(run for run in budget.runs if run.run_id != share.run_id)})
+        return charge_run(budget, reserving, devices, running_runs(stores.state_table, others, describe))
+
+    stores.state_table.change_privacy_budget(task, apply_charge)

@@ -1,0 +1,169 @@
+"""Record how well a run's published detector does at its score threshold, for the version's manifest and the run's report."""
+
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import keys, limits
+from edgetrain.common.client_results import rank_evaluations
+from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
+from edgetrain.contracts.quality import (
+    ChosenOn,
+    Findings,
+    Quality,
+    RunQuality,
+    Unmeasured,
+    add_caveats,
+    add_client_results,
+)
+from edgetrain.contracts.records import is_remote
+from edgetrain.federated import weights
+from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
+from edgetrain.models.detection.detections import Detection
+from edgetrain.models.detection.findings import findings_in, spread_rows, worst_images
+from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
+from edgetrain.models.runtime.programs import Program
+from edgetrain.server.rounds.best_round import TEST_HALF
+from edgetrain.server.rounds.run_thresholds import resolve_threshold
+from edgetrain.server.rounds.shared import (
+    ClientSessions,
+    RoundStores,
+    list_caveats,
+    read_run_index,
+    read_test_set,
+    with_lacking_classes,
+)
+from edgetrain.storage.base import find_record, read_record, read_verified, write_record
+
+#: The most clients whose training images are read.
+MAX_SAMPLED_CLIENTS: Final = 10
+ALL_ROWS: Final = slice(None)
+#: The detections in some images, and the ground-truth objects of these images.
+DetectionsAndTruth = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
+
+
+def record_detector_quality(
+    stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
+) -> None:
+    """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
+
+    `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model.
+    A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
+    """
+    key = keys.round_quality(run.run_id, number)
+    last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
+    reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+    index = read_run_index(stores, run)
+    may_disclose = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
+    if may_disclose and index.test_examples and program is not None:
+        write_record(
+            stores.runs,
+            key,
+            _measure_in_cloud(stores, sessions, _PublishedDetector(stores, program, last), run, index, reported),
+        )
+    elif may_disclose and reported is not None and reported.findings is not None:
+        quality = _build_quality(
+            run, spec, *resolve_threshold(stores.models, run, reported.min_score, "test"), reported.findings
+        )
+        quality = with_lacking_classes(quality, run, index, spec)
+        quality = add_client_results(quality, None if run.is_protected else rank_evaluations(reported.clients))
+        tested_by = "sites" if run.input.sites else "devices"
+        write_record(stores.runs, key, RunQuality(quality=quality.model_copy(update={"tested_by": tested_by})))
+
+
+def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[str, npt.NDArray[np.float32]]:
+    """Return an evaluated round's weights as they are published: with the normalisation statistics used in its evaluation."""
+    found: dict[str, npt.NDArray[np.float32]] = {}
+    for part in filter(None, (last.closed.next, last.statistics)):
+        found |= drop_auxiliary_tensors(weights.decode_as_views(read_verified(stores.runs, part.key, part.sha256)))
+    return found
+
+
+class _PublishedDetector:
+    """The model of an evaluated round, as it is published."""
+
+    def __init__(self, stores: RoundStores, program: Program, last: EvaluatedRound) -> None:
+        self._program, self.spec, self.last = program, program.spec, last
+        self._weights = read_published_weights(stores, last)
+
+    def detect(self, examples: bytes, max_images: int | None = None, part: slice = ALL_ROWS) -> DetectionsAndTruth:
+        """Return the detections and the ground truth for the rows `part` of a file of examples, or for `max_images` spread over it."""
+        tensors = weights.decode_as_views(examples)
+        rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
+        objects = np.array(tensors[self.spec.y[0].name][rows])
+        return detections_in(self.spec, infer_answers(self._program, self._weights, tensors["x"][rows])), objects
+
+
+def _measure_in_cloud(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    model: _PublishedDetector,
+    run: RunRecord,
+    index: DataIndex,
+    reported: ReportedRound | None,
+) -> RunQuality:
+    """Measure the detector on the test set. Unless the run is private, also measure training images, and list the worst images."""
+    chosen = model.last.min_score or (None if reported is None else reported.min_score)
+    min_score, chosen_on = resolve_threshold(stores.models, run, chosen, "validation")
+    labels, part = model.spec.labels, TEST_HALF if run.divides_test_set else ALL_ROWS
+    detections_and_truth = model.detect(read_test_set(stores, index.test), part=part)
+    clients, owners = ((), ()) if run.is_protected else (index.test_row_clients[part], index.test_row_owners[part])
+    test = findings_in(*detections_and_truth, labels, min_score, clients, owners)
+    if run.is_protected:
+        return RunQuality(quality=_build_quality(run, model.spec, min_score, chosen_on, test))
+    if index.validation is not None:
+        detections_and_truth = model.detect(read_verified(stores.data, index.validation.key, index.validation.sha256))
+    elif run.divides_test_set:  # the images are shown by their rows in the whole test set
+        detections_and_truth = model.detect(read_test_set(stores, index.test))
+    trained = _detect_training_sample(sessions, model, run, index, model.last.closed)
+    training = None if trained is None else findings_in(*trained, labels, min_score)
+    quality = _build_quality(run, model.spec, min_score, chosen_on, test, training)
+    quality = add_client_results(quality, rank_evaluations(model.last.clients))
+    return RunQuality(
+        quality=add_caveats(with_lacking_classes(quality, run, index, model.spec), list_caveats(stores, run)),
+        pictures=worst_images(*detections_and_truth, labels, min_score),
+        images_of="test" if index.validation is None else "validation",
+    )
+
+
+def _detect_training_sample(
+    sessions: ClientSessions, model: _PublishedDetector, run: RunRecord, index: DataIndex, closed: ClosedRound
+) -> DetectionsAndTruth | None:
+    """Run the detector on a sample of the training images of the round's imported clients, each read in its client's session."""
+    trained = {update.client for update in closed.updates if not is_remote(update.kind)}
+    members = [member for member in index.clients if member.client in trained]
+    members = [members[row] for row in spread_rows(len(members), MAX_SAMPLED_CLIENTS)]
+    parts = [
+        model.detect(
+            read_verified(sessions.open_stores(run.run_id, member.client).data, member.key, member.sha256),
+            limits.MEASURED_TRAINING_IMAGES // len(members),
+        )
+        for member in members
+    ]
+    if not parts:
+        return None
+    return [one for detected, _ in parts for one in detected], np.concatenate([objects for _, objects in parts])
+
+
+def _build_quality(
+    run: RunRecord,
+    spec: TaskSpec,
+    min_score: float,
+    chosen_on: ChosenOn,
+    test: Findings,
+    training: Findings | None = None,
+) -> Quality:
+    """Return a detector's quality record. Without findings on the `training` data, it says why: they are private or remote."""
+    unmeasured: Unmeasured | None = None
+    if training is None:
+        unmeasured = "private" if run.is_protected else "remote"
+    return Quality(
+        task=spec.task,
+        model=spec.model,
+        min_score=min_score,
+        chosen_on=chosen_on,
+        test=test,
+        training=training,
+        unmeasured=unmeasured,
+    )

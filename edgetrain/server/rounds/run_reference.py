@@ -1,0 +1,45 @@
+"""The reference histograms of the model that a run publishes (ADR 84)."""
+
+from functools import partial
+
+from edgetrain import keys, limits
+from edgetrain.contracts import DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
+from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.federated.weights import decode_as_views
+from edgetrain.models.inference.references import sample_reference
+from edgetrain.models.runtime.metrics.evaluation import infer_answers
+from edgetrain.models.runtime.programs import Program
+from edgetrain.server.rounds.run_quality import read_published_weights
+from edgetrain.server.rounds.run_thresholds import resolve_threshold
+from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
+from edgetrain.storage.base import find_record, read_record, write_record
+
+
+def record_reference(stores: RoundStores, program: Program | None, spec: TaskSpec, run: RunRecord, number: int) -> None:
+    """Write `reference.json` for the model of round `number`, once, if there is a test set that the run may describe.
+
+    The cloud does not run a trainer, so its reference has only the input. That of its simulation is the same.
+    """
+    index = read_run_index(stores, run)
+    if spec.reads_own_data or index.test_examples < limits.MIN_COUNTED_ANSWERS or not _may_describe(run, index):
+        return
+    x = decode_as_views(read_test_set(stores, index.test))["x"]
+    if program is None or spec.trainer is not None:
+        reference = sample_reference(spec, x, None)
+    else:
+        last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
+        infer, min_score = partial(infer_answers, program, read_published_weights(stores, last)), 0.0
+        if spec.kind == "detection":
+            reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+            chosen = last.min_score or (reported or last).min_score
+            min_score, _ = resolve_threshold(stores.models, run, chosen, "validation")
+        reference = sample_reference(spec, x, infer, min_score)
+    if reference is not None:
+        write_record(stores.runs, keys.round_reference(run.run_id, number), reference)
+
+
+def _may_describe(run: RunRecord, index: DataIndex) -> bool:
+    """Return whether a run may publish statistics of its test set without noise. No epsilon would cover those of clients' data."""
+    if run.input.privacy is not None:
+        return run.origins is not None and run.origins.metrics == "public"
+    return not run.is_protected or has_public_test(index)

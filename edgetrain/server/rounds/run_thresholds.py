@@ -1,0 +1,51 @@
+"""The score threshold with which a run's detector is measured at the end, and published."""
+
+from edgetrain import keys
+from edgetrain.contracts import DetectorSpec, Manifest, RunRecord
+from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.quality import ChosenOn
+from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.storage.base import ObjectStore, find_record, read_record
+
+
+def resolve_threshold(
+    models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn
+) -> tuple[float, ChosenOn]:
+    """Return a detector's score threshold, and where it comes from.
+
+    It is `chosen`, from the data `where`; or else that of the version that the run started from; or else the default.
+    """
+    if chosen is not None:
+        return chosen, where
+    inherited, _ = read_base_thresholds(models, run)
+    return (MIN_SCORE, "nothing") if inherited is None else (inherited, "base")
+
+
+def read_base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
+    """Return the score threshold of the version that the run started from, and its score below which a detection counts as uncertain.
+
+    Both are None if the run is private or has no base version, or if that version lacks either value.
+    """
+    base = run.input.base_version
+    if base is None or run.input.privacy is not None:
+        return None, None
+    manifest = read_record(models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
+    min_score, doubt_score = _find_threshold(models, run.task, base), manifest.lineage.get(DOUBT_SCORE)
+    if min_score is None or not isinstance(doubt_score, float):
+        return None, None
+    return min_score, doubt_score
+
+
+def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
+    """Return the score threshold of the run's base version, or the default, for a run that only evaluates that version."""
+    min_score = _find_threshold(models, run.task, run.input.base_version or 0)
+    return MIN_SCORE if min_score is None else min_score
+
+
+def _find_threshold(models: ObjectStore, task: str, version: int) -> float | None:
+    """Return a version's score threshold, from its detector's description or else its manifest; None if it has none."""
+    detector = find_record(models, keys.model_file(task, version, keys.DETECTOR_FILE), DetectorSpec)
+    if detector is not None:
+        return detector.min_score
+    manifest = find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
+    return None if manifest is None else manifest.trainer_min_score

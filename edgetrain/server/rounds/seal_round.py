@@ -1,0 +1,94 @@
+"""SealRound: decide finally which updates count."""
+
+import time
+from dataclasses import asdict
+
+from edgetrain import keys, limits
+from edgetrain.common.at_once import map_at_once
+from edgetrain.contracts import (
+    Cohort,
+    RunRecord,
+    SealedReply,
+    SealedRound,
+    SealRoundRequest,
+)
+from edgetrain.errors import (
+    ObjectNotFound,
+)
+from edgetrain.federated import invitations, sampling
+from edgetrain.server.rounds.mask_seeds import collect_mask_seeds
+from edgetrain.server.rounds.participants import list_participants
+from edgetrain.server.rounds.participants.base import REQUESTS_AT_ONCE, CollectedUpdates
+from edgetrain.server.rounds.shared import Clock, RoundStores, require_quorum
+from edgetrain.server.state.run_history import read_run_record
+from edgetrain.storage.base import read_record, write_record
+from edgetrain.storage.parts import delete_parts
+
+
+def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock = time.time) -> SealedReply:
+    """Write the accepted list and the plan of tiles, or return the stored ones.
+
+    A round that misses its quorum stays open, so that an execution that resumes the run can train the missing clients
+    again.
+
+    Raises:
+        QuorumNotReached: fewer than `min_clients` updates can be accepted.
+        ColumnsDiffer: the sites read their tables in different orders.
+        MasksDiffer: the sites' masks do not cancel.
+    """
+    key = keys.sealed_round(request.run_id, request.round)
+    run = read_run_record(stores.runs, request.run_id)
+    try:
+        sealed = read_record(stores.runs, key, SealedRound)
+    except ObjectNotFound:
+        sealed = _close_and_write_seal(stores, run, request, clock())
+    # Tiles need no larger quota than the run's clients, or than a new account has.
+    at_once = min(max(run.input.max_concurrency, limits.DEFAULT_MAX_CONCURRENCY), limits.INLINE_MAP_CONCURRENCY)
+    tiles = tuple(tile.index for tile in sealed.tiles)
+    return SealedReply(run_id=sealed.run_id, round=sealed.round, tiles=tiles, max_concurrency=at_once)
+
+
+def _close_and_write_seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: float) -> SealedRound:
+    """Check the quorum, stop accepting updates, record the refusals, and write and return the round's seal.
+
+    Raises:
+        QuorumNotReached: too few updates were accepted. The round then stays open.
+    """
+    cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
+    kinds = list_participants(run)
+    first = [kind.collect(stores, cohort, request) for kind in kinds]
+    found = CollectedUpdates.join(first)
+    quorum = run.quorum_of(len(cohort.clients), (refusal.error for refusal in found.refused))
+    if quorum < run.input.clients_per_round:  # otherwise a round closes without spare updates
+        stores.measures.add("SealRoundSpare", len(found.accepted) - quorum)
+    require_quorum(len(found.accepted), found.refused, quorum, request.round, kinds[-1].describe_absence(first[-1]))
+    for kind, own in zip(kinds, first, strict=True):
+        kind.require_quorum(own, request.round)
+    # From here on, receipts are late. Functions close last, with the seal in the state table.
+    last = [kind.close(stores, cohort, request, own) for kind, own in zip(kinds[::-1], first[::-1], strict=True)]
+    found = CollectedUpdates.join(last[::-1])
+    if run.input.devices or run.input.sites:
+        delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
+    accepted, without_seeds, seeds = collect_mask_seeds(stores, run, cohort, found.accepted)
+    refused = [*found.refused, *without_seeds]
+    stores.measures.add("SealRoundAccepted", len(accepted))
+    standing = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
+    map_at_once(stores.state_table.put_refusal, [one for one in refused if one not in standing], REQUESTS_AT_ONCE)
+    unanswered = found.unanswered if run.input.privacy is None else ()
+    late = tuple(one.client for one in unanswered if not invitations.is_lost(one, now))
+    sealed = SealedRound(
+        run_id=run.run_id,
+        round=request.round,
+        accepted=tuple(accepted),
+        refused=tuple(refused),
+        tiles=sampling.split_into_tiles(len(accepted), run.input.updates_per_tile),
+        sealed_at=now,
+        tickets=found.tickets,
+        lost=len(unanswered) - len(late),
+        late=late,
+        seeds=seeds,
+        sites=found.outcomes,
+        architecture=stores.architecture,
+        **({} if stores.memory is None else asdict(stores.memory)),
+    )
+    return write_record(stores.runs, keys.sealed_round(run.run_id, request.round), sealed)

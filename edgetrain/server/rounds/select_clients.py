@@ -1,0 +1,105 @@
+"""SelectClients: choose the clients that functions train in this round, the number format, and the batches."""
+
+import time
+from datetime import UTC, datetime
+
+from pydantic import TypeAdapter
+
+from edgetrain import keys, limits
+from edgetrain.contracts import (
+    ClientBatch,
+    ClosedRound,
+    Cohort,
+    ModelPointer,
+    ReservedRound,
+    RoundRequest,
+    RunRecord,
+    SelectedCohort,
+)
+from edgetrain.federated import sampling
+from edgetrain.federated.masking.formats import choose_round_format
+from edgetrain.federated.schedules import compute_scheduled_rate
+from edgetrain.server.rounds.participants import get_awaited_participants
+from edgetrain.server.rounds.participants.functions import split_into_batches
+from edgetrain.server.rounds.shared import Clock, RoundStores, read_run_index, require_privacy
+from edgetrain.server.state.fleet.reachable import find_waking_seconds
+from edgetrain.server.state.run_history import last_updates, read_run_record
+from edgetrain.storage.base import read_record, write_record
+
+#: Time that an invocation needs after the deadline to report that it stopped.
+GRACE_SECONDS = 15
+
+
+def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock = time.time) -> SelectedCohort:
+    """Select and write the cohort and its batches, once. The deadline counts from now, also when the run is resumed.
+
+    Raises:
+        InvalidRunInput: the run is not private, and its data have a privacy budget by now.
+    """
+    run = read_run_record(stores.runs, request.run_id)
+    given = run.input
+    require_privacy(stores, given)
+    index = read_run_index(stores, run)
+    privacy = None
+    if given.privacy is not None:
+        reserved = read_record(stores.runs, keys.round_privacy(run.run_id, request.round), ReservedRound)
+        privacy, chosen = reserved.privacy, sampling.select_by_name(index.clients, reserved.clients)
+    elif given.cohorts is None:
+        chosen = sampling.select_uniform_sample(index.clients, given.functions, given.seed, request.round)
+    else:
+        chosen = sampling.select_by_name(index.clients, given.cohorts[request.round - 1])
+    now, latest_updates = clock(), last_updates(stores.runs, run, request.round - 1)
+    cohort = Cohort(
+        run_id=run.run_id,
+        round=request.round,
+        clients=chosen,
+        base=_find_base_model(stores, run, request.round),
+        number_format=choose_round_format(run, chosen, privacy),
+        started_at=now,
+        client_learning_rate=compute_scheduled_rate(
+            run.client.learning_rate, run.client.schedule, request.round, given.rounds
+        ),
+        server_learning_rate=compute_scheduled_rate(
+            given.strategy.server_learning_rate, given.strategy.schedule, request.round, given.rounds
+        ),
+        privacy=privacy,
+        last_updates={
+            member.client: latest_updates[member.client] for member in chosen if member.client in latest_updates
+        },
+    )
+    cohort = write_record(stores.runs, keys.cohort(run.run_id, request.round), cohort)
+    batches = split_into_batches(run, cohort)
+    key = keys.batches(run.run_id, request.round)
+    body = TypeAdapter(tuple[ClientBatch, ...]).dump_json(batches)
+    stores.runs.put_once(key, body, content_type="application/json")
+    waking = find_waking_seconds(stores.tickets, given, now)
+    return SelectedCohort(
+        run_id=run.run_id,
+        round=request.round,
+        batches_key=key,
+        max_concurrency=given.max_concurrency,
+        timeout_seconds=min(given.round_timeout_seconds, limits.LAMBDA_TIMEOUT_SECONDS) + GRACE_SECONDS,
+        deadline=now + given.round_timeout_seconds,
+        deadline_at=f"{datetime.fromtimestamp(now + given.round_timeout_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}",
+        pause_seconds=_compute_max_pause(min(len(batches), given.max_concurrency), given.round_timeout_seconds),
+        devices=given.devices,
+        device_wait_seconds=given.device_wait_seconds + waking,
+        device_silence_seconds=get_awaited_participants(run).silence_seconds + waking,
+        no_batches=not batches,
+    )
+
+
+def _compute_max_pause(batches: int, round_seconds: int) -> int:
+    """Return the longest pause, in seconds, before a throttled batch is retried. `batches` is the number that run concurrently.
+
+    Each attempt costs state transitions, so many batches pause longer. The last pause may delay the round's end, so none is longer than
+    a fifth of the round. A round of hours has longer pauses, so that a batch's attempts fit into the execution's history.
+    """
+    return max(2, min(max(limits.THROTTLED_PAUSE_SECONDS, batches // 4, round_seconds // 400), round_seconds // 5))
+
+
+def _find_base_model(stores: RoundStores, run: RunRecord, round_number: int) -> ModelPointer:
+    """Return the global model with which round `round_number` starts."""
+    if round_number == 1:
+        return ModelPointer(key=keys.global_model(run.run_id, 0), sha256=run.initial_sha256)
+    return read_record(stores.runs, keys.closed_round(run.run_id, round_number - 1), ClosedRound).next

@@ -1,0 +1,231 @@
+"""StartRun: check the input, then create the run or find its position."""
+
+import hashlib
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from pydantic import ValidationError
+
+from edgetrain import __version__, keys
+from edgetrain.common.text.validation_errors import PLACEHOLDER
+from edgetrain.contracts import (
+    CUSTOM_STRATEGY,
+    STARTED_BY,
+    ContinuedRun,
+    RunInput,
+    RunPosition,
+    RunRecord,
+    RunRow,
+    StartRunRequest,
+)
+from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
+from edgetrain.federated.privacy.example_origins import check_example_epsilon
+from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.federated.protocol.features import list_program_features
+from edgetrain.models.evaluation.verdicts import read_published_result
+from edgetrain.server.rounds.budget import can_afford_round
+from edgetrain.server.rounds.deleted_inputs import check_not_deleted
+from edgetrain.server.rounds.mask_seeds import choose_run_masks
+from edgetrain.server.rounds.position import find_run_position
+from edgetrain.server.rounds.shared import Clock, RoundStores, read_exchanged_spec, require_privacy
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.run_history import find_row, first_row, read_run_record, refuse_deleted_run
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.resuming import check_resumable
+from edgetrain.server.validation.run import CheckedRun, check_run
+from edgetrain.storage.base import copy_verified, read_verified, write_record
+
+
+def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = time.time) -> RunPosition:
+    """Create the run, resume it if its `run_id` exists, or continue with the part that was handed over.
+
+    Raises:
+        PermanentError: `check_run` refuses the new run.
+        RunInputDiffers: the run exists and was started with another input.
+        PrivacyBudgetSpent: more rounds would exceed the run's epsilon per example.
+        RunTakenOver: the execution that handed over the run no longer owns it.
+    """
+    if isinstance(request.input, Mapping) and STARTED_BY in request.input:
+        return _continue_after_hand_over(stores, request.input, clock())
+    run_id = _parse_run_input(request.input).run_id or keys.run_id_from(request.execution_name)
+    initial = None
+    try:
+        record = read_run_record(stores.runs, run_id)
+        refuse_deleted_run(find_row(stores.state_table, run_id), "resumed")
+    except ObjectNotFound:
+        checked = check_run(StoredContext(stores, stores.memory, stores.is_simulated), request.input)
+        record = _build_run_record(stores, request.execution_arn, checked, run_id, clock())
+        if (initial := _make_initial_model(stores, record, record.initial_sha256)) is not None:
+            record = record.model_copy(update={"initial_sha256": hashlib.sha256(initial).hexdigest()})
+        record = write_record(stores.runs, keys.run_record(run_id), record)
+        stores.measures.add("StartRunStarted")
+    given = check_resumable(record, request.input)
+    check_example_epsilon(record, given.rounds)
+    _put_initial_model(stores, record, initial)
+    row = stores.state_table.create_run(first_row(record))
+    if not _is_complete(row, given.rounds):
+        check_not_deleted(stores, record, row.rounds_done + 1)
+        require_privacy(stores, record.input)
+    row = stores.state_table.change_run(run_id, lambda row: _take_over_run(request.execution_arn, given.rounds, row))
+    if row.status == "SUCCEEDED" or not can_afford_round(stores, record, row.rounds_done):
+        row = row.model_copy(update={"rounds": row.rounds_done})
+    return find_run_position(stores, record, row, clock())
+
+
+def _parse_run_input(given: Any) -> RunInput:
+    """Parse the run's input. If its only errors are unknown fields, the message adds that the deployment may be out of date."""
+    try:
+        return parse_input(given, stored=True)
+    except InvalidRunInput as error:
+        cause = error.__cause__
+        if isinstance(cause, ValidationError) and all(
+            problem["type"] == "extra_forbidden" and problem["loc"] != (PLACEHOLDER,) for problem in cause.errors()
+        ):
+            again = "if a newer version of Edgetrain has it, run `edgetrain up` or `cdk deploy` again"
+            raise InvalidRunInput(f"{error}; {again}") from cause
+        raise
+
+
+def _continue_after_hand_over(stores: RoundStores, given: Mapping[str, Any], now: float) -> RunPosition:
+    """Return the position of a handed-over run. Its row keeps naming the execution that handed it over, whose status is the run's."""
+    try:
+        part = ContinuedRun.model_validate(given)
+    except ValidationError as error:
+        raise InvalidRunInput(
+            f"the input has {STARTED_BY}: expected a run_id and the ARN of the execution that runs it, and nothing else"
+        ) from error
+    row = stores.state_table.run(part.run_id)
+    if row.status != "SUCCEEDED" and row.execution_arn != part.started_by:
+        raise RunTakenOver(
+            f"run {part.run_id!r} was taken over by execution {row.execution_arn} from {part.started_by}"
+        )
+    return find_run_position(stores, read_run_record(stores.runs, part.run_id), row, now)
+
+
+def _build_run_record(
+    stores: RoundStores, execution_arn: str, checked: CheckedRun, run_id: str, now: float
+) -> RunRecord:
+    run_input = checked.input.model_copy(update={"run_id": run_id})
+    index, spec, client, weights = checked.index, checked.spec, checked.client, checked.first_weights
+    needs_total_examples = (
+        run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
+    )
+    return RunRecord(
+        run_id=run_id,
+        task=run_input.task,
+        input=run_input,
+        client=client,
+        dataset_id=index.dataset_id,
+        index_key=keys.dataset_index(run_input.task, index.dataset_id),
+        program_id=checked.program.program_id,
+        initial_sha256=weights.sha256,
+        carried=checked.carried,
+        measured_as=checked.measured_as,
+        execution_arn=execution_arn,
+        created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
+        code_version=__version__,
+        clients=len(index.clients),
+        examples=sum(member.num_examples for member in index.clients)
+        if needs_total_examples and not spec.counts_own_data
+        else None,
+        masks=choose_run_masks(run_input, checked.peers or checked.keeper),
+        parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
+        defaults=checked.defaults,
+        trainer=None if spec.trainer is None else spec.trainer.code,
+        learner=spec.learner,
+        trainer_settings=spec.select_trainer_settings(client),
+        client_means=None
+        if spec.trainer is None
+        else _list_averaged_metrics(checked, is_simulated=stores.is_simulated),
+        program_features=list_program_features(spec),
+        origins=checked.origins,
+        example_uses=checked.example_uses,
+        site_needs=checked.site_needs,
+        masks_note=checked.masks_note,
+        devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
+        base_result=read_published_result(checked.base) if run_input.is_evaluation and checked.base else None,
+        divides_test_set=run_input.keep == "best" and index.validation is None,
+    )
+
+
+def _list_averaged_metrics(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
+    """Return the names of the trainer's metrics that the run measures at each client, and then averages."""
+    spec = checked.spec
+    if not is_simulated:
+        return spec.evaluated
+    if checked.origins is not None and checked.origins.metrics != "public":
+        return spec.metrics[:1]
+    return spec.evaluated if spec.reads_own_data and not has_public_test(checked.index) else ()
+
+
+def _put_initial_model(stores: RoundStores, record: RunRecord, made: bytes | None) -> None:
+    """Store the model of round 0, unless it exists. This attempt may have `made` it already."""
+    key, source = keys.global_model(record.run_id, 0), locate_first_weights(record)
+    if stores.runs.find(key) is not None:
+        return
+    if (body := made or _make_initial_model(stores, record)) is None:
+        copy_verified(stores.models, source, record.initial_sha256, stores.runs, key)
+    elif hashlib.sha256(body).hexdigest() != record.initial_sha256:
+        raise DataInvalid(f"{source} has changed: expected initial weights with the SHA-256 {record.initial_sha256}")
+    else:
+        stores.runs.put_once(key, body)
+
+
+def locate_first_weights(record: RunRecord) -> str:
+    """Return the key of the base version's weights, of those of `initial_seed`, or of the program's own."""
+    if record.input.base_version is not None:
+        return keys.model_file(record.task, record.input.base_version, keys.WEIGHTS_FILE)
+    if record.input.initial_seed is not None:
+        return keys.seeded_weights(record.task, record.program_id, record.input.initial_seed)
+    return keys.program_file(record.task, record.program_id, keys.WEIGHTS_FILE)
+
+
+def _make_initial_model(stores: RoundStores, record: RunRecord, sha256: str | None = None) -> bytes | None:
+    """Return the model of round 0, with carried weights and the strategy's auxiliary tensors.
+
+    None: it is a copy of the first weights. `sha256` is their checksum, if it is known.
+    """
+    measured = None if record.measured_as is None else record.measured_as.model
+    is_carried = bool(record.carried) or measured == "carried"
+    if measured == "export" or not (is_carried or record.client.further):
+        return None
+    # Imported here, so that other runs start without NumPy.
+    from edgetrain.federated.auxiliary_tensors import make_first_global_model
+    from edgetrain.server.state.base_weights import make_carried_weights
+
+    if is_carried and record.input.base_version is not None:
+        body = make_carried_weights(
+            stores.models,
+            record.task,
+            record.input.base_version,
+            record.program_id,
+            only_old=record.input.is_evaluation,
+        )
+    else:
+        source = locate_first_weights(record)
+        body = stores.models.get(source) if sha256 is None else read_verified(stores.models, source, sha256)
+    return make_first_global_model(body, read_exchanged_spec(stores, record)) if record.client.further else body
+
+
+def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
+    """Return the row of a run that this execution runs from now on, until `rounds` or its previous number of rounds are done.
+
+    A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already recorded its end,
+    or lost the run to another execution: then this is a late or repeated request, and nothing would record the run's end again.
+    """
+    refuse_deleted_run(row, "resumed")
+    if _is_complete(row, rounds) or execution_arn in (row.execution_arn, *row.earlier_executions):
+        return row
+    number, owner = (keys.parse_execution_number(row.run_id, arn) for arn in (execution_arn, row.execution_arn))
+    if 0 < number < owner:  # it was stopped during this step, and the execution that resumed the run was quicker
+        return row
+    row = row.model_copy(update={"rounds": max(rounds, row.rounds)})
+    taken_over = {"status": "RUNNING", "execution_arn": execution_arn, "error": None, "cause": None}
+    return row.model_copy(update={**taken_over, "earlier_executions": (*row.earlier_executions, row.execution_arn)})
+
+
+def _is_complete(row: RunRow, rounds: int) -> bool:
+    """Return whether the run has succeeded with at least this many rounds."""
+    return row.status == "SUCCEEDED" and rounds <= row.rounds

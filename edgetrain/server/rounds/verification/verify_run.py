@@ -1,0 +1,222 @@
+"""Verify a whole run, from its first model round by round. Each round starts from the recomputed result of the previous one."""
+
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import count
+
+from edgetrain import keys
+from edgetrain.contracts import ClosedRound, Cohort, ModelPointer, RunRecord, TaskSpec
+from edgetrain.errors import DataInvalid, ObjectNotFound, RunNotFound, StrategyInvalid
+from edgetrain.federated.strategies import state_names
+from edgetrain.server.rounds.private_round import read_secret
+from edgetrain.server.rounds.verification.findings import Findings, RoundVerdict, RunVerdict
+from edgetrain.server.rounds.verification.recomputation import Recomputation, RecomputedRound, RoundInput
+from edgetrain.server.rounds.verification.records import ChainLink, RecordChecker, RoundRecords
+from edgetrain.server.state.strategy_code import read_strategy_code
+from edgetrain.storage.base import ObjectStore
+
+Progress = Callable[[int, int], None]
+
+
+def verify_run(
+    runs: ObjectStore,
+    models: ObjectStore,
+    run_id: str,
+    progress: Progress | None = None,
+    seeds: ObjectStore | None = None,
+) -> RunVerdict:
+    """Recompute every closed round of a run, and check each record. `progress` gets the number of finished rounds and of all rounds.
+
+    `seeds` is the store of a private run's secret, for callers with access: without it a round's sums are recomputed, but not its noise.
+
+    Reads RunsBucket, and from ModelsBucket the task's description and a user's own strategy. Needs memory for a few chunks of the
+    model, and disk space for two models with their states and one round's sums.
+
+    Raises:
+        RunNotFound: there are no objects of such a run.
+    """
+    if re.match(keys.ID_PATTERN, run_id) is None or next(iter(runs.keys(keys.run_prefix(run_id))), None) is None:
+        raise RunNotFound(f"there is no run {run_id!r}: `edgetrain runs list` lists all runs")
+    findings = Findings()
+    records = RecordChecker(runs, findings)
+    run, sha256 = records.read(keys.run_record(run_id), RunRecord)
+    verdicts: tuple[RoundVerdict, ...] = ()
+    if run is not None:
+        spec, _ = RecordChecker(models, findings).read(
+            keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec
+        )
+        code = _read_checked_strategy_code(models, run, findings)
+        if spec is not None and code is not None:
+            link = ChainLink(keys.run_record(run_id), 0, sha256)
+            verification = _Verification(
+                runs,
+                run,
+                records,
+                Recomputation(runs, run, spec, code, findings),
+                findings,
+                seeds,
+            )
+            verdicts = verification.rounds(
+                link, _find_last_round(runs, run_id), progress or (lambda _done, _total: None)
+            )
+    return RunVerdict(run_id=run_id, rounds=verdicts, findings=tuple(findings.found))
+
+
+def _read_checked_strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
+    """Return the source of a user's own strategy (empty for a built-in one), or None with a finding if it is missing or altered."""
+    key = keys.strategy_file(run.input.strategy.code or "")
+    try:
+        return read_strategy_code(models, run.input.strategy)
+    except StrategyInvalid:
+        findings.add("missing", key, f"{key} is missing")
+    except DataInvalid as error:
+        findings.add("altered", key, str(error))
+    return None
+
+
+class _Verification:
+    """Verifies the rounds in order, and keeps the input of the next one."""
+
+    def __init__(
+        self,
+        store: ObjectStore,
+        run: RunRecord,
+        records: RecordChecker,
+        recomputation: Recomputation,
+        findings: Findings,
+        seeds: ObjectStore | None,
+    ) -> None:
+        self._store, self._run, self._findings, self._seeds = store, run, findings, seeds
+        self._summed: set[int] = set()
+        self._deleted: dict[int, str | None] = {}
+        self._records, self._recomputation = records, recomputation
+        self._made: RecomputedRound | None = None
+        self._last: ClosedRound | None = None
+
+    def rounds(self, link: ChainLink, last: int, progress: Progress) -> tuple[RoundVerdict, ...]:
+        """Return the verdicts of rounds 1 to `last`. The first round's records refer to `link`."""
+        verdicts = []
+        try:
+            for number in range(1, last + 1):
+                with self._findings.of_round(number):
+                    records = self._records.of_round(self._run, number, link, is_last=number == last)
+                    verdicts.append(self._verify_round(number, records))
+                link, self._last = records.link, records.closed
+                progress(number, last)
+        finally:
+            self._keep_for_next_round(None)
+        return tuple(verdicts)
+
+    def _verify_round(self, number: int, records: RoundRecords) -> RoundVerdict:
+        """Return a round's verdict: whether it was recomputed, and whether its record has the checksums that chain it to earlier ones."""
+        closed = records.closed
+        links = () if closed is None else (closed.previous_sha256, closed.cohort_sha256, closed.sealed_sha256)
+        return RoundVerdict(
+            round=number,
+            updates=0 if closed is None else len(closed.updates),
+            recomputed=self._recompute_and_compare(number, records),
+            chained=bool(links) and None not in links,
+            closed_sha256=records.link.sha256,
+            is_summed=number in self._summed,
+            deleted=self._deleted.get(number),
+        )
+
+    def _recompute_and_compare(self, number: int, records: RoundRecords) -> bool:
+        """Recompute the round, and return True if it equals what is stored. The result is kept as the next round's input."""
+        if records.statistics is not None:
+            self._recomputation.open_checked(records.statistics)
+        agree = self._records.check(self._run, records, self._get_expected_base(number))
+        closed, cohort, sealed = records.closed, records.cohort, records.sealed
+        if closed is None or cohort is None or sealed is None:
+            self._keep_for_next_round(None)
+            return False
+        deletions = self._records.read_deletions(self._run, number)
+        intact, self._deleted[number] = self._recomputation.check_updates(sealed, closed, deletions)
+        start = self._open_round_input(number, cohort)
+        if closed.masks is not None and self._recomputation.open_checked(closed.masks) is None:
+            intact = False
+        made, secret = None, self._read_noise_secret(cohort)
+        if agree and intact and secret is None:
+            if self._recomputation.recompute_sums(closed, cohort, sealed):
+                self._summed.add(number)
+        elif agree and intact and start is not None:
+            made = self._recomputation.recompute_round(cohort, sealed, start, closed.masks, secret or b"")
+        if made is None:
+            # The bytes can still be compared with the record, though not with the updates.
+            self._recomputation.open_checked(closed.next)
+            for pointer in closed.state:
+                self._recomputation.open_checked(pointer)
+            self._keep_for_next_round(None)
+            return False
+        same, is_recorded = self._recomputation.compare(made, closed, cohort, sealed)
+        same = self._recomputation.compare_privacy(made, closed, cohort, secret or b"") and same
+        self._keep_for_next_round(made)
+        if not is_recorded:  # the next round started from something else, so it is verified independently
+            self._keep_for_next_round(None)
+        return same
+
+    def _read_noise_secret(self, cohort: Cohort) -> bytes | None:
+        """Return the secret of the round's noise. It is empty if another party added the noise, and None if it cannot be read."""
+        if cohort.seeded_privacy is None:
+            return b""
+        if self._seeds is None:
+            return None
+        key = keys.noise_seed(self._run.run_id)
+        try:
+            return read_secret(self._seeds, self._run.run_id, cohort.seeded_privacy)
+        except ObjectNotFound:
+            self._findings.add("missing", key, f"{key} is missing")
+        except DataInvalid as error:
+            self._findings.add("altered", key, str(error))
+        return None
+
+    def _get_expected_base(self, number: int) -> ModelPointer | None:
+        """Return the model from which round `number` must start, if the previous record exists."""
+        if number == 1:
+            return ModelPointer(key=keys.global_model(self._run.run_id, 0), sha256=self._run.initial_sha256)
+        if self._made is not None:
+            return ModelPointer(key=keys.global_model(self._run.run_id, number - 1), sha256=self._made.model.sha256())
+        return None if self._last is None else self._last.next
+
+    def _open_round_input(self, number: int, cohort: Cohort) -> RoundInput | None:
+        """Return the round's input: the previous round's recomputed model and state, or else the stored ones if they match their record."""
+        if self._made is not None:
+            return self._made.as_next_input()
+        # After the first round, such an error was already found in the round that made the object.
+        model = self._recomputation.open_checked(cohort.base, report=number == 1)
+        names = state_names(self._recomputation.strategy())
+        if number == 1 or not names or model is None:
+            return None if model is None else RoundInput(model, None)
+        arrays = {}
+        for pointer in () if self._last is None else self._last.state:
+            source = self._recomputation.open_checked(pointer, report=False)
+            if source is not None:
+                arrays[pointer.name] = source
+        return RoundInput(model, arrays) if arrays.keys() == set(names) else None
+
+    def _keep_for_next_round(self, made: RecomputedRound | None) -> None:
+        """Keep `made` as the next round's input, and delete the temporary files of the previous one."""
+        if self._made is not None:
+            self._made.close()
+        self._made = made
+
+
+def _find_last_round(store: ObjectStore, run_id: str) -> int:
+    """Return the last closed round, by any of its objects, so that one missing record does not hide the others.
+
+    A round with a model but without a record and an evaluation is just being closed.
+    """
+    numbers = [0]
+    for key in store.keys(keys.globals_prefix(run_id)):
+        with suppress(ValueError):  # an object that Edgetrain did not write
+            numbers.append(int(key.removeprefix(keys.globals_prefix(run_id)).partition(".")[0]))
+
+    def is_closed(number: int) -> bool:
+        named = (keys.closed_round(run_id, number), keys.evaluated_round(run_id, number))
+        return any(store.find(key) is not None for key in named)
+
+    last = max(numbers)
+    if last and not is_closed(last):
+        last -= 1
+    return next(number for number in count(last) if not is_closed(number + 1))

@@ -1,0 +1,51 @@
+"""Carry a stored version's weights over to a stored program (`edgetrain.models.warm_start`). Importing this module imports NumPy."""
+
+from functools import partial
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.weights import decode_as_views, encode
+from edgetrain.models.runtime.features import compute_features
+from edgetrain.models.warm_start.carry import Carry, plan_carry
+from edgetrain.models.warm_start.frozen import Front
+from edgetrain.models.warm_start.layers import CannotCarry
+from edgetrain.storage.base import ObjectStore, read_record, read_verified
+
+
+def plan_stored_carry(models: ObjectStore, base: Manifest, program_id: str, *, only_old: bool = False) -> Carry:
+    """Plan how a program starts from a version, without reading any weights.
+
+    Raises:
+        InvalidRunInput: it cannot.
+    """
+    files, of_program = {file.name: file for file in base.files}, partial(keys.program_file, base.task, program_id)
+    old, new = (read_record(models, key, TaskSpec) for key in (files[keys.SPEC_FILE].key, of_program(keys.SPEC_FILE)))
+    fronts, program = None, files.get(keys.PROGRAM_FILE)
+    if old.features and new.features and program is not None and base.lineage.get("program_id") != program_id:
+        fronts = (
+            partial(compute_features, read_verified(models, program.key, program.sha256), old),
+            partial(compute_features, models.get(of_program(keys.PROGRAM_FILE)), new),
+        )
+    return plan_for_version(base.version, old, new, fronts, only_old=only_old)
+
+
+def plan_for_version(
+    version: int, old: TaskSpec, new: TaskSpec, fronts: tuple[Front, Front] | None = None, *, only_old: bool = False
+) -> Carry:
+    """Return the result of `plan_carry`, or raise its refusal as `InvalidRunInput`."""
+    try:
+        return plan_carry(old, new, fronts, only_old=only_old)
+    except CannotCarry as error:
+        raise InvalidRunInput(f"base_version is {version}: {error}") from error
+
+
+def make_carried_weights(
+    models: ObjectStore, task: str, version: int, program_id: str, *, only_old: bool = False
+) -> bytes:
+    """Return the weights file with which a program starts from a version. Raises as `plan_stored_carry` does."""
+    base = read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
+    carry = plan_stored_carry(models, base, program_id, only_old=only_old)
+    file = next(file for file in base.files if file.name == keys.WEIGHTS_FILE)
+    fresh = decode_as_views(models.get(keys.program_file(task, program_id, keys.WEIGHTS_FILE)))
+    return encode(carry.apply(decode_as_views(read_verified(models, file.key, file.sha256)), fresh))

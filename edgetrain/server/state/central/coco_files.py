@@ -1,0 +1,60 @@
+"""Write a data set's COCO files to DataBucket, with the manifests that list the images for a training job."""
+
+import hashlib
+import json
+from collections.abc import Iterable
+from typing import Any, Final
+
+from edgetrain import keys
+from edgetrain.contracts import FileEntry
+from edgetrain.storage.base import ObjectStore
+
+JSON: Final = "application/json"
+IMAGES: Final = "pictures/"
+
+
+def write_part(
+    data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, document: dict[str, Any]
+) -> tuple[FileEntry, FileEntry]:
+    """Store a part's COCO file (`train` or `test`) and its channel's manifest, once, and return their entries for the index.
+
+    `document` names the images relative to `keys.images_prefix`; `bucket` is the name of the bucket `data`.
+    """
+    annotations = _put(data, keys.annotations(task, dataset_id, part), document)
+    names = (image["file_name"] for image in document["images"])
+    return annotations, write_manifest(data, bucket, task, dataset_id, part, names)
+
+
+def write_pieces(data: ObjectStore, task: str, dataset_id: str, part: str, pieces: Iterable[bytes]) -> FileEntry:
+    """Store a part's COCO file that does not fit in memory, once.
+
+    Raises:
+        DataInvalid: a different one is stored.
+    """
+    key = keys.annotations(task, dataset_id, part)
+    writer = data.writer(key)
+    try:
+        for piece in pieces:
+            writer.write(piece)
+        stored = writer.finish().stored
+    except BaseException:
+        writer.abort()
+        raise
+    return FileEntry(name=key.rsplit("/", 1)[-1], key=key, sha256=stored.sha256, size=stored.size)
+
+
+def write_manifest(
+    data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, names: Iterable[str]
+) -> FileEntry:
+    """Store the manifest of a part's channel, once. It lists the COCO file and the named images."""
+    root = keys.images_prefix(task).removesuffix(IMAGES)
+    images = sorted({f"{IMAGES}{name}" for name in names})
+    annotations = keys.annotations(task, dataset_id, part).removeprefix(root)
+    listed = [{"prefix": f"s3://{bucket}/{root}"}, annotations, *images]
+    return _put(data, keys.channel_manifest(task, dataset_id, part), listed)
+
+
+def _put(data: ObjectStore, key: str, document: Any) -> FileEntry:
+    body = json.dumps(document, separators=(",", ":")).encode()
+    data.put_once(key, body, content_type=JSON)
+    return FileEntry(name=key.rsplit("/", 1)[-1], key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))

@@ -1,0 +1,162 @@
+"""Promotion: change the version of a task that endpoints serve (docs/adr/0042). Promoting an earlier version rolls back.
+
+Containers follow the pointer `models/<task>/served.json`. So a promotion tests the version, and then writes the pointer, on condition that
+no other process has changed it meanwhile. Every function may be called twice, also concurrently: work that is done already is accepted.
+"""
+
+import hashlib
+import re
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+
+from botocore.exceptions import ClientError
+
+from edgetrain import keys, limits
+from edgetrain.contracts import Manifest, ServedPointer
+from edgetrain.errors import ObjectNotFound, PromotionFailed, SelfTestFailed, ServiceBusy, TransientError
+from edgetrain.models.inference.versions import check_usable
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.failures import is_precondition, translated
+
+if TYPE_CHECKING:
+    from mypy_boto3_s3 import S3Client
+    from mypy_boto3_sagemaker import SageMakerClient
+
+#: Earlier releases promoted by new endpoint configurations, named with this much of the endpoint's name, the version and eight digits.
+ENDPOINT_CHARACTERS: Final = 42
+OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
+#: The errors of an endpoint that is starting, loading, or full of other requests.
+STARTING: Final = frozenset({"endpoint_busy", "too_slow"})
+#: A full endpoint has room only for moments, so it is asked often: at least this many times, and for this many seconds.
+MIN_TRIES: Final = 5
+PATIENCE_SECONDS: Final = 15
+PAUSE_SECONDS: Final = 0.25
+#: The metadata of a pointer that names the version which it replaced. Containers of earlier releases would refuse a new field.
+PREVIOUS: Final = "previous-version"
+
+
+@dataclass(frozen=True)
+class _Pointer:
+    """The pointer in S3: its content, and the ETag for conditional writes."""
+
+    body: str
+    etag: str
+    previous: str | None
+
+    @property
+    def version(self) -> int:
+        return ServedPointer.model_validate_json(self.body).version
+
+
+@dataclass(frozen=True)
+class Promotions:
+    """Promotes versions in one deployment."""
+
+    s3: "S3Client"
+    bucket: str
+    sleep: Callable[[float], None] = time.sleep
+
+    def standing(self, task: str) -> str | None:
+        """Return the pointer's content, or None."""
+        pointer = self._read(task)
+        return None if pointer is None else pointer.body
+
+    def read_previous(self, task: str) -> int | None:
+        """Return the version that the last promotion replaced. Earlier releases did not record it."""
+        pointer = self._read(task)
+        return None if pointer is None or pointer.previous is None else int(pointer.previous)
+
+    def test(self, endpoints: SageMakerEndpoints, manifest: Manifest) -> None:
+        """Let the task's endpoint load the version and run its self-test. A serverless endpoint may have to start first.
+
+        Raises:
+            ModelNotFound: endpoints cannot run the version.
+            PromotionFailed: it has failed the test.
+            TransientError: the endpoint did not answer; a retry may succeed.
+        """
+        check_usable(manifest)
+        what = f"version {manifest.version} of {manifest.task!r}"
+        waited = 0.0
+        for tries in count(1):
+            began = time.monotonic()
+            try:
+                endpoints.test(manifest.task, manifest.version)
+            except SelfTestFailed as error:
+                raise PromotionFailed(
+                    f"{what} is not promoted, and the endpoint keeps its previous version: {error}"
+                ) from error
+            except ServiceBusy as error:
+                waited += time.monotonic() - began + PAUSE_SECONDS
+                if error.code not in STARTING or (tries >= MIN_TRIES and waited > PATIENCE_SECONDS):
+                    raise TransientError(f"{what} could not be tested, because {error}") from error
+                self.sleep(PAUSE_SECONDS)
+            else:
+                return
+
+    def point(self, manifest: Manifest, models: ObjectStore, before: str | None) -> None:
+        """Point to the manifest's version if the pointer is still `before`, and wait until the containers' copies have expired.
+
+        Raises:
+            PromotionFailed: another promotion is in progress.
+            TransientError: a retry may succeed.
+        """
+        body = models.get(keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE))
+        pointer = ServedPointer(
+            task=manifest.task,
+            version=manifest.version,
+            manifest_sha256=hashlib.sha256(body).hexdigest(),
+            promoted_at=datetime.now(UTC).isoformat(timespec="seconds"),
+        )
+        current = self._read(manifest.task)
+        is_done = current is not None and current.version == manifest.version
+        is_unchanged = (None if current is None else current.body) == before
+        if not is_done and not (is_unchanged and self._write(manifest.task, pointer.model_dump_json(), current)):
+            raise PromotionFailed(
+                f"another version of {manifest.task!r} is being promoted: check the live version, and try again"
+            )
+        self.sleep(limits.POINTER_SECONDS)
+
+    def _read(self, task: str) -> _Pointer | None:
+        try:
+            with translated(f"the pointer of {task}"):
+                reply = self.s3.get_object(Bucket=self.bucket, Key=keys.served_pointer(task))
+                return _Pointer(reply["Body"].read().decode(), reply["ETag"], reply.get("Metadata", {}).get(PREVIOUS))
+        except ObjectNotFound:
+            return None
+
+    def _write(self, task: str, body: str, current: _Pointer | None) -> bool:
+        """Replace the current pointer. Return whether it names the wanted version afterwards; if not, another promotion has changed it."""
+        condition: Any = {"IfNoneMatch": "*"} if current is None else {"IfMatch": current.etag}
+        try:
+            with translated(f"the pointer of {task}"):
+                self.s3.put_object(
+                    Bucket=self.bucket,
+                    Key=keys.served_pointer(task),
+                    Body=body.encode(),
+                    ContentType="application/json",
+                    Metadata={} if current is None else {PREVIOUS: str(current.version)},
+                    **condition,
+                )
+        except (ClientError, ObjectNotFound) as error:
+            if isinstance(error, ClientError) and not is_precondition(error):
+                raise
+            pointer = self._read(task)
+            return pointer is not None and pointer.version == ServedPointer.model_validate_json(body).version
+        return True
+
+
+def promoted_configs(sagemaker: "SageMakerClient", endpoint: str) -> list[str]:
+    """Return the names of the configurations that promotions of earlier releases created for an endpoint."""
+    prefix = _prefix(endpoint)
+    pages = sagemaker.get_paginator("list_endpoint_configs").paginate(NameContains=prefix)
+    names = (config["EndpointConfigName"] for page in pages for config in page["EndpointConfigs"])
+    return [name for name in names if name.startswith(prefix) and OURS.fullmatch(name.removeprefix(prefix))]
+
+
+def _prefix(endpoint: str) -> str:
+    return endpoint[:ENDPOINT_CHARACTERS].rstrip("-")

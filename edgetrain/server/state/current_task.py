@@ -1,0 +1,119 @@
+"""Read a task's current data and the program that belongs to it."""
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry, Manifest, ProgramPointer, RunInput, TaskSpec
+from edgetrain.errors import DataInvalid, DataNotFound, TaskNotBuilt
+from edgetrain.server.state.deleted_versions import refuse_deleted_version
+from edgetrain.server.validation.data_and_program import check_belong, difference
+from edgetrain.storage.base import ObjectStore, find_record, read_record, write_record
+
+
+def read_index(data: ObjectStore, task: str) -> DataIndex:
+    """Return the task's current data.
+
+    Raises:
+        DataNotFound: none were imported.
+    """
+    index = find_index(data, task)
+    if index is None:
+        raise DataNotFound(
+            f"DataBucket has no data for task {task!r}: import some first with `edgetrain data import --task {task}`"
+        )
+    return index
+
+
+def find_index(data: ObjectStore, task: str) -> DataIndex | None:
+    """Return the task's current data, or None."""
+    pointer = find_record(data, keys.dataset_pointer(task), DatasetPointer)
+    return None if pointer is None else read_record(data, pointer.index_key, DataIndex)
+
+
+def write_index(data: ObjectStore, index: DataIndex) -> DataIndex:
+    """Store the index unless it exists, and return the stored one. A retired one is replaced, because its objects are stored again."""
+    stored = write_record(data, keys.dataset_index(index.task, index.dataset_id), index)
+    if stored.is_retired:
+        replace_index(data, index)
+        return index
+    return stored
+
+
+def replace_index(data: ObjectStore, index: DataIndex) -> None:
+    """Store the index in place of an existing one."""
+    key = keys.dataset_index(index.task, index.dataset_id)
+    data.put(key, index.model_dump_json().encode(), content_type="application/json")
+
+
+def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer, TaskSpec]:
+    """Return the program that a run trains on these data: the task's current one, or the previous one.
+
+    An import that was interrupted between its two pointers leaves a new program next to the previous data, which still use the previous
+    program.
+
+    Raises:
+        TaskNotBuilt: there is none.
+        TaskChanged: neither belongs to the data.
+    """
+    program = find_record(models, keys.program_pointer(index.task), ProgramPointer)
+    if program is None:
+        raise TaskNotBuilt(
+            f"ModelsBucket has no training program for task {index.task!r}: build it first with `edgetrain tasks build {index.task}`"
+        )
+    spec = _read_spec(models, program)
+    if difference(index, spec) is not None and program.previous is not None:
+        before = _read_spec(models, program.previous)
+        if difference(index, before) is None:
+            return program.previous, before
+    check_belong(index, spec, "its program", index.task)
+    return program, spec
+
+
+def has_trainer(models: ObjectStore, task: str) -> bool:
+    """Return whether the task's current program is its own trainer."""
+    program = find_record(models, keys.program_pointer(task), ProgramPointer)
+    return program is not None and any(file.name == keys.TRAINER_FILE for file in program.files)
+
+
+def find_current_spec(models: ObjectStore, task: str) -> TaskSpec | None:
+    """Return the description of the task's current program, or None if it has none."""
+    program = find_record(models, keys.program_pointer(task), ProgramPointer)
+    return None if program is None else read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec)
+
+
+def has_fedsgd(models: ObjectStore, task: str) -> bool:
+    """Return whether the task's current program has `fedsgd` among its defaults."""
+    spec = find_current_spec(models, task)
+    return spec is not None and spec.has_fedsgd
+
+
+def find_base_version(models: ObjectStore, run_input: RunInput) -> Manifest | None:
+    """Return the manifest of the version that a run starts from; None if it names none, or one that does not exist.
+
+    Raises:
+        ModelNotFound: it was deleted.
+    """
+    if run_input.base_version is None:
+        return None
+    refuse_deleted_version(models.get, run_input.task, run_input.base_version)
+    return find_record(models, keys.model_file(run_input.task, run_input.base_version, keys.MANIFEST_FILE), Manifest)
+
+
+def find_job_archive(models: ObjectStore, program: ProgramPointer) -> str | None:
+    """Return the key of the archive that a training job gets for this program (`edgetrain.tasks.files.job_archive`), if there is one."""
+    key = keys.job_archive(program.task, program.program_id, program.task_sha256)
+    return None if models.find(key) is None else key
+
+
+def file_of(program: ProgramPointer, name: str) -> FileEntry:
+    """Return one of a program's files by name.
+
+    Raises:
+        DataInvalid: the pointer does not list it.
+    """
+    for entry in program.files:
+        if entry.name == name:
+            return entry
+    raise DataInvalid(f"{keys.program_pointer(program.task)} lists no {name}")
+
+
+def _read_spec(models: ObjectStore, program: ProgramPointer) -> TaskSpec:
+    return read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec)

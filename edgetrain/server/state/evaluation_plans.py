@@ -1,0 +1,84 @@
+"""Choose how a run without rounds measures a version whose task may have changed (ADR 67). Importing this module imports NumPy."""
+
+from edgetrain import keys
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
+from edgetrain.contracts.evaluations import OWN_TEST_SET
+from edgetrain.contracts.records import MeasuredAs
+from edgetrain.errors import InvalidRunInput
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.tables.matching import match_classes, match_inputs
+from edgetrain.models.evaluation.lacking_classes import describe_unanswered
+from edgetrain.server.state.base_weights import plan_stored_carry
+from edgetrain.server.validation.evaluations import ON_FILES, EvaluationPlan
+from edgetrain.storage.base import ObjectStore, read_record
+
+
+def plan_evaluation(
+    models: ObjectStore, base: Manifest, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
+) -> EvaluationPlan:
+    """Plan the evaluation of a version on the imported test set, or with `is_remote` at sites or devices.
+
+    Raises:
+        InvalidRunInput: no program there would answer as the version does.
+    """
+    own = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
+    classes, inputs, loss = match_classes(own, spec), match_inputs(own, spec), _explain_loss(own, spec)
+    cuts_otherwise = find_encoding_settings(own).describe_encoding() != find_encoding_settings(spec).describe_encoding()
+    if is_remote and cuts_otherwise:  # owners draw their test sets from the examples, and remember no sides
+        loss = loss or f"the task takes {find_encoding_settings(spec).describe()} by now"
+    program_id, decodes_otherwise = base.lineage.get("program_id"), own.averages_boxes != spec.averages_boxes
+    if decodes_otherwise and program_id and not classes.added:
+        loss = loss or "the task has another average_boxes by now"
+    try:
+        is_carried = loss is None and bool(plan_stored_carry(models, base, program.program_id).notes)
+    except InvalidRunInput:
+        is_carried, loss = False, "its weights do not fit the task's current model"
+    doubts = () if inputs is None else inputs.inexact
+    if not (loss or is_carried or doubts or decodes_otherwise):
+        return EvaluationPlan(program, spec)
+    if not is_remote and any(file.name == keys.MODEL_FILE for file in base.files):
+        return EvaluationPlan(program, spec, MeasuredAs(model="export"))
+    if loss is None:
+        caveats = [*describe_unanswered(base.version, classes.added)]
+        if doubts:
+            caveats.append(f"If rows have gaps, version {base.version} got them filled as the task does now.")
+        if decodes_otherwise:
+            caveats.append(
+                f"The task has another average_boxes by now, so version {base.version} serves slightly different boxes."
+            )
+        if is_remote and inputs is not None and not inputs.keeps_test_rows:
+            caveats.append(
+                f"Other columns give owners another test set, so version {base.version} may have trained on some of it."
+            )
+        return EvaluationPlan(program, spec, MeasuredAs(model="carried", caveats=tuple(caveats)))
+    if is_remote and classes.added:
+        loss += f", and its own program cannot count examples of {listed(classes.added)}"
+    elif is_remote and program_id and models.find(key := keys.program_file(base.task, program_id, keys.SPEC_FILE)):
+        own = read_record(models, key, TaskSpec)  # a version's own copy lacks the learner `Linear`
+        has_other_rows = (
+            classes.removed or cuts_otherwise or (inputs is not None and (doubts or not inputs.keeps_test_rows))
+        )
+        measured_as = MeasuredAs(model="own_program", caveats=(OWN_TEST_SET,) if has_other_rows else ())
+        return EvaluationPlan(ProgramPointer(task=base.task, program_id=program_id, files=base.files), own, measured_as)
+    raise InvalidRunInput(f"base_version is {base.version}: {loss}: restore the task's file and build it, {ON_FILES}")
+
+
+def _explain_loss(own: TaskSpec, spec: TaskSpec) -> str | None:
+    """Return what a version would lose in the task's current program, or None."""
+    classes, inputs = match_classes(own, spec), match_inputs(own, spec)
+    if own.kind != spec.kind or (spec.kind == "regression" and classes.added):
+        return "the task predicts something else by now"
+    if classes.removed:
+        return f"the task no longer has {listed(classes.removed)}"
+    if _encodes_otherwise(own, spec):
+        return f"the task takes {find_encoding_settings(spec).describe()} by now"
+    if inputs is None:
+        return None if own.x == spec.x else "the task has another input size by now"
+    return next((doubt.reason for doubt in inputs.inexact if not doubt.needs_unmarked_gaps), None)
+
+
+def _encodes_otherwise(own: TaskSpec, spec: TaskSpec) -> bool:
+    """Return whether two models make other examples of the same recording, even if they have one shape."""
+    before, now = map(find_encoding_settings, (own, spec))
+    return (before.kind, before.describe_meaning()) != (now.kind, now.describe_meaning())

@@ -1,0 +1,39 @@
+"""Ask for an operator's attention to a version, while devices or the endpoint run it."""
+
+from edgetrain.contracts.drift import Attention, DriftPoint, EvaluationPoint
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.live_version import find_live_version
+from edgetrain.storage.base import ObjectStore
+
+
+def raise_attention(devices: DeviceStore, models: ObjectStore, task: str, point: DriftPoint | EvaluationPoint) -> None:
+    """Store a finding as needing attention, if its version is in use. One that continues keeps the time of its start."""
+    attention = Attention(
+        task=task,
+        kind=point.place if isinstance(point, DriftPoint) else "evaluation",
+        version=point.version,
+        since=point.at,
+        is_alarming=point.is_alarming,
+        summary=point.summary,
+    )
+    if is_in_use(devices, models, attention):
+        devices.monitoring.renew_attention(attention)
+
+
+def is_in_use(devices: DeviceStore, models: ObjectStore, attention: Attention) -> bool:
+    """Return whether an entry's version runs in its place: on devices, at the endpoint, or for an evaluation in either."""
+    if attention.kind != "devices":
+        live = find_live_version(models, None, attention.task)
+        if attention.kind == "endpoint":
+            return live in (
+                None,
+                attention.version,
+            )  # before a promotion, an endpoint runs the version that came with it
+        if live == attention.version:
+            return True
+    rollout = devices.rollout(attention.task)
+    if rollout is None:
+        return False
+    if attention.version == rollout.ordered.version and rollout.state == "ROLLING":
+        return True
+    return attention.version == rollout.ordered.previous and (rollout.state == "HALTED" or rollout.percent < 100)

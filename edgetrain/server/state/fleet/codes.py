@@ -1,0 +1,103 @@
+"""Enrolment codes in the state table. Each name has one more row, which says which of its codes is valid: only the newest one."""
+
+from collections.abc import Callable
+from datetime import datetime
+from typing import Final
+
+from edgetrain import keys, limits
+from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier, SiteRow
+from edgetrain.errors import CodeRefused
+from edgetrain.storage.rows import TableRows
+
+UNKNOWN: Final = "the code is unknown, already used, or has expired"
+CANCELLED: Final = "the code was cancelled, by a newer code for its name or by a removal"
+
+
+class _Newest(Contract):
+    """A name's valid code. Earlier versions do not write this row, so their codes count if they were created after `at`."""
+
+    digest: str | None = None
+    at: float = 0
+    #: The device that has last enrolled under the name, and when. Of sites, their own rows say this.
+    device: Identifier | None = None
+    claimed_at: float = 0
+
+
+class Codes:
+    """The codes of devices and sites, by their SHA-256. Each method raises `TransientError` if a retry may succeed."""
+
+    def __init__(self, rows: TableRows) -> None:
+        self._rows = rows
+
+    def add(self, digest: str, row: EnrolmentRow) -> None:
+        """Store a code, and cancel all others of its name."""
+        self._rows.add(keys.DYNAMO_ENROLMENTS, digest, row, expires_at=row.expires_at)
+        self._change(row.name, row.site is not None, lambda newest: _replaced(newest, digest, _created_at(row)))
+
+    def cancel(self, name: str, now: float, *, is_site: bool) -> None:
+        """Cancel all codes of a name."""
+        self._change(name, is_site, lambda newest: _replaced(newest, None, now))
+
+    def has_unused(self, name: str, now: float, *, is_site: bool) -> bool:
+        """Return whether a device or site could enrol under this name. This reads all codes."""
+        sort = keys.dynamo_newest_code(name, is_site=is_site)
+        newest = self._rows.get(keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
+        return any(
+            (row.name, row.site is not None, row.device) == (name, is_site, None)
+            and now < row.expires_at
+            and self._is_valid(newest, digest, row)
+            for digest, row in self._rows.by_key(keys.DYNAMO_ENROLMENTS, EnrolmentRow)
+        )
+
+    def use(self, digest: str, device: str, now: float, check: Callable[[EnrolmentRow], None]) -> EnrolmentRow:
+        """Use a code to enrol a device, which may repeat that. `check` may raise to leave a valid code unused.
+
+        Raises:
+            CodeRefused: the code is unknown, expired, cancelled, or used by another device; or another device has its name.
+        """
+
+        def used(row: EnrolmentRow | None) -> EnrolmentRow:
+            if row is None or row.expires_at <= now or row.device not in {None, device}:
+                raise CodeRefused(UNKNOWN)
+            check(row)
+            self._change(row.name, row.site is not None, lambda newest: self._claimed(newest, digest, row, device, now))
+            return row.model_copy(update={"device": device})
+
+        return self._rows.change(keys.DYNAMO_ENROLMENTS, digest, EnrolmentRow, used)
+
+    def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
+        """Return a name's row after a device has used one of its codes. Of two that do so at once, one finds the other here."""
+        if not self._is_valid(newest, digest, row):
+            raise CodeRefused(CANCELLED)
+        claimed = newest if newest.digest == digest else _replaced(newest, digest, max(now, _created_at(row)))
+        if row.site is not None:
+            return claimed
+        if newest.device is not None and newest.device != device:
+            other = self._rows.get(keys.DYNAMO_DEVICES, newest.device, DeviceRow)
+            if other is None and now <= newest.claimed_at + limits.API_FUNCTION_SECONDS:
+                raise CodeRefused(f"another device is enrolling as {row.name}: try again in a minute")
+            if other is not None and other.name == row.name and other.revoked_at is None:
+                raise CodeRefused(f"another device has enrolled as {row.name}")
+        return claimed.model_copy(update={"device": device, "claimed_at": now})
+
+    def _is_valid(self, newest: _Newest, digest: str, row: EnrolmentRow) -> bool:
+        """Return whether a code is its name's newest. Earlier versions also cancelled no invitation when they removed a site."""
+        if digest == newest.digest:
+            return True
+        site = None if row.site is None else self._rows.get(keys.DYNAMO_SITES, row.name, SiteRow)
+        left_at = 0 if site is None or site.left_at is None else datetime.fromisoformat(site.left_at).timestamp()
+        return _created_at(row) > newest.at and _created_at(row) >= left_at
+
+    def _change(self, name: str, is_site: bool, change: Callable[[_Newest], _Newest]) -> None:
+        sort = keys.dynamo_newest_code(name, is_site=is_site)
+        self._rows.change(keys.DYNAMO_NEWEST_CODES, sort, _Newest, lambda stored: change(stored or _Newest()))
+
+
+def _created_at(row: EnrolmentRow) -> float:
+    """Return when a code was created, in seconds since 1970."""
+    return row.expires_at - (limits.ENROLMENT_SECONDS if row.site is None else limits.INVITATION_DAYS * 86_400)
+
+
+def _replaced(newest: _Newest, digest: str | None, at: float) -> _Newest:
+    """Return the row with another valid code, or none. Its time never decreases, so that a slow clock revives no code."""
+    return newest.model_copy(update={"digest": digest, "at": max(at, newest.at)})

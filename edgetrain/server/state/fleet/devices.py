@@ -1,0 +1,201 @@
+"""Devices in the state table: their keys, enrolment codes, roll-outs and reports."""
+
+import secrets
+from collections.abc import Callable, Iterable
+from typing import Protocol
+
+from edgetrain import keys
+from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
+from edgetrain.errors import DeviceNotFound
+from edgetrain.server.state.fleet.codes import Codes
+from edgetrain.server.state.fleet.device_names import DeviceNames
+from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.fleet.pollers import Pollers
+from edgetrain.storage.rows import TableRows
+
+
+class DeviceStore(Protocol):
+    """The device store that the API and the command line use. Each method raises `TransientError` if a retry may succeed."""
+
+    @property
+    def names(self) -> DeviceNames:
+        """Return the index of the devices by name."""
+        ...
+
+    @property
+    def codes(self) -> Codes:
+        """Return the enrolment codes of devices and sites."""
+        ...
+
+    @property
+    def monitoring(self) -> MonitoringStore:
+        """Return the counts of devices and the endpoint, and what has followed from them."""
+        ...
+
+    def add_device(self, row: DeviceRow) -> bool:
+        """Add a device; return False if it exists already."""
+        ...
+
+    def device(self, device: str) -> DeviceRow | None:
+        """Return a device by its id, or None."""
+        ...
+
+    def devices(self) -> list[DeviceRow]:
+        """Return all devices, by id."""
+        ...
+
+    def revoke(self, device: str, at: str) -> DeviceRow:
+        """Revoke a device. A device that was revoked before keeps the earlier time.
+
+        Raises:
+            DeviceNotFound: there is none.
+        """
+        ...
+
+    def suspend(self, device: str, at: str | None) -> DeviceRow:
+        """Suspend a device, or with None lift its suspension. One that is suspended already keeps the earlier time.
+
+        Raises:
+            DeviceNotFound: there is none.
+        """
+        ...
+
+    def spend(self, device: str, token: str, until: float) -> bool:
+        """Mark a token as used; return False if it was used before. The mark is kept at least until `until`."""
+        ...
+
+    def rollout(self, task: str) -> Rollout | None:
+        """Return a task's roll-out, or None."""
+        ...
+
+    def rollouts(self) -> list[Rollout]:
+        """Return the roll-outs of all tasks."""
+        ...
+
+    def change_rollout(self, task: str, change: Callable[[Rollout | None], Rollout]) -> Rollout:
+        """Replace a task's roll-out by the result of `change` (`TableRows.change`)."""
+        ...
+
+    def put_report(self, row: ReportRow) -> None:
+        """Store a device's latest report."""
+        ...
+
+    def reports(self, device: str | None = None) -> list[ReportRow]:
+        """Return the latest report for each task, of one device or of all."""
+        ...
+
+    def reports_after(self, device: str | None) -> Iterable[ReportRow]:
+        """Read page by page the reports of the devices whose ids follow this one, or of all."""
+        ...
+
+    def devices_by_id(self, devices: Iterable[str]) -> list[DeviceRow]:
+        """Return the rows of these devices."""
+        ...
+
+    def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
+        """Return the rows of those of these devices that have asked for work on a task."""
+        ...
+
+    def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
+        """Record that a version failed on a device. Return whether this was new, and on how many devices it has failed in that roll-out."""
+        ...
+
+
+def list_enrolled_ids(devices: DeviceStore) -> list[str]:
+    """Return the ids of the devices that a roll-out can select: neither revoked ones nor sites."""
+    return [row.device for row in devices.devices() if row.revoked_at is None and not row.is_site]
+
+
+class _Spent(Contract):
+    """The row of a used token. `by` identifies the request that used it."""
+
+    by: str
+
+
+class DynamoDevices:
+    """`DeviceStore` in DynamoDB."""
+
+    def __init__(self, rows: TableRows) -> None:
+        self._rows = rows
+        self.names = DeviceNames(rows)
+        self.codes = Codes(rows)
+        self.monitoring = MonitoringStore(rows)
+        self.pollers = Pollers(rows)
+
+    def add_device(self, row: DeviceRow) -> bool:
+        """See `DeviceStore`."""
+        self.names.add(row)
+        return self._rows.add(keys.DYNAMO_DEVICES, row.device, row)
+
+    def device(self, device: str) -> DeviceRow | None:
+        """See `DeviceStore`."""
+        return self._rows.get(keys.DYNAMO_DEVICES, device, DeviceRow)
+
+    def devices(self) -> list[DeviceRow]:
+        """See `DeviceStore`."""
+        return list(self.enrolled())
+
+    def enrolled(self) -> Iterable[DeviceRow]:
+        """Read the same rows page by page."""
+        return self._rows.all(keys.DYNAMO_DEVICES, DeviceRow)
+
+    def revoke(self, device: str, at: str) -> DeviceRow:
+        """See `DeviceStore`."""
+        return self._change(device, lambda row: {"revoked_at": row.revoked_at or at})
+
+    def suspend(self, device: str, at: str | None) -> DeviceRow:
+        """See `DeviceStore`."""
+        return self._change(device, lambda row: {"suspended_at": at and (row.suspended_at or at)})
+
+    def _change(self, device: str, fields: Callable[[DeviceRow], dict[str, str | None]]) -> DeviceRow:
+        def changed(row: DeviceRow | None) -> DeviceRow:
+            if row is None:
+                raise DeviceNotFound(f"there is no device {device}: `edgetrain devices list` lists all devices")
+            return row.model_copy(update=fields(row))
+
+        return self._rows.change(keys.DYNAMO_DEVICES, device, DeviceRow, changed)
+
+    def spend(self, device: str, token: str, until: float) -> bool:
+        """See `DeviceStore`."""
+        mine = _Spent(by=secrets.token_hex(16))
+        return self._rows.claim(keys.dynamo_spent(device), token, mine, expires_at=until)
+
+    def rollout(self, task: str) -> Rollout | None:
+        """See `DeviceStore`."""
+        return self._rows.get(keys.DYNAMO_ROLLOUTS, task, Rollout)
+
+    def rollouts(self) -> list[Rollout]:
+        """See `DeviceStore`."""
+        return list(self._rows.all(keys.DYNAMO_ROLLOUTS, Rollout))
+
+    def change_rollout(self, task: str, change: Callable[[Rollout | None], Rollout]) -> Rollout:
+        """See `DeviceStore`."""
+        return self._rows.change(keys.DYNAMO_ROLLOUTS, task, Rollout, change)
+
+    def put_report(self, row: ReportRow) -> None:
+        """See `DeviceStore`."""
+        self._rows.put(keys.DYNAMO_REPORTS, keys.dynamo_report(row.device, row.report.task), row)
+
+    def reports(self, device: str | None = None) -> list[ReportRow]:
+        """See `DeviceStore`."""
+        prefix = "" if device is None else keys.dynamo_report(device, "")
+        return list(self._rows.all(keys.DYNAMO_REPORTS, ReportRow, prefix))
+
+    def reports_after(self, device: str | None) -> Iterable[ReportRow]:
+        """See `DeviceStore`."""
+        after = "" if device is None else keys.dynamo_report(device, "~")  # it follows every task's name
+        return self._rows.all(keys.DYNAMO_REPORTS, ReportRow, after=after)
+
+    def devices_by_id(self, devices: Iterable[str]) -> list[DeviceRow]:
+        """See `DeviceStore`."""
+        return self._rows.get_many([(keys.DYNAMO_DEVICES, device) for device in devices], DeviceRow)
+
+    def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
+        """See `DeviceStore`."""
+        return self._rows.get_many([(keys.dynamo_check_ins(task), device) for device in devices], CheckIn)
+
+    def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
+        """See `DeviceStore`."""
+        partition = keys.dynamo_failures(task, failure.sequence)
+        is_news = self._rows.add(partition, device, failure)
+        return is_news, sum(1 for _ in self._rows.all(partition, VersionFailure))

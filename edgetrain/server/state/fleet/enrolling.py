@@ -1,0 +1,133 @@
+"""Create the codes with which devices enrol, and the invitations with which sites join."""
+
+import hashlib
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from edgetrain import keys, limits
+from edgetrain.common.p256 import public_pem
+from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask, program_hash
+from edgetrain.contracts.devices import EnrolmentDocument
+from edgetrain.contracts.sites.at_operator import KEEPER_MARKS
+from edgetrain.errors import NameTaken, UsageError
+from edgetrain.federated.fleet.codes import new_code, secret_of
+from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.server.state.current_task import file_of, find_index, read_program
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.trained_tasks import is_trained
+from edgetrain.storage.base import ObjectStore
+
+
+def enrol(devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime) -> EnrolmentDocument:
+    """Create a code with which one device can enrol under this name within an hour. Only the SHA-256 of the code is stored.
+
+    Raises:
+        UsageError: the name is invalid.
+        NameTaken: an enrolled device has it.
+    """
+    _check_name(name)
+    if any(row.revoked_at is None for row in devices.names.named(name)):
+        raise NameTaken(
+            f"device {name} exists already: choose another name, or revoke the device with `edgetrain devices revoke {name}`"
+        )
+    expires_at = now + timedelta(seconds=limits.ENROLMENT_SECONDS)
+    code = add_code(devices, publisher, name, expires_at)
+    return EnrolmentDocument(name=name, code=code, api=api, expires_at=expires_at.isoformat(timespec="seconds"))
+
+
+def add_code(
+    devices: DeviceStore,
+    publisher: Publisher,
+    name: str,
+    expires_at: datetime,
+    site: InvitedSite | None = None,
+    mark: str = "",
+) -> str:
+    """Create and store the code of a device or a site. It begins with the `mark`, and cancels the earlier codes of that name."""
+    key = publisher.public_key()
+    code = mark + new_code(key)[len(mark) :]
+    row = EnrolmentRow(
+        name=name,
+        expires_at=expires_at.timestamp(),
+        audience=publisher.key_id,
+        publisher_key=public_pem(key),
+        site=site,
+    )
+    devices.codes.add(hashlib.sha256(secret_of(code).encode()).hexdigest(), row)
+    return code
+
+
+@dataclass(frozen=True, kw_only=True)
+class Invitations:
+    """Invites sites to one deployment. `operator` is the number of its account, and `api` the API's URL."""
+
+    devices: DeviceStore
+    sites: SiteStore
+    publisher: Publisher
+    keeper: MaskKeeper | None
+    operator: str
+    api: str
+    keeper_account: str | None = None
+
+    def invite(
+        self,
+        name: str,
+        account: str | None,
+        tasks: Mapping[str, InvitedTask],
+        now: datetime,
+        epsilon: float | None = None,
+    ) -> Invitation:
+        """Store a code, and return the invitation with it. The arguments have passed `check_invitation`."""
+        key = None if self.keeper is None else self.keeper.terms().key
+        expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
+        invited = InvitedSite(account=account, tasks=tuple(tasks))
+        mark = "" if self.keeper_account is None else KEEPER_MARKS[self.keeper_account == self.operator]
+        return Invitation(
+            name=name,
+            account=account,
+            operator=self.operator,
+            api=self.api.rstrip("/"),
+            code=add_code(self.devices, self.publisher, name, expires_at, invited, mark),
+            expires_at=expires_at,
+            tasks=dict(tasks),
+            mask_keeper=key,
+            epsilon=epsilon,
+        )
+
+
+def check_invitation(sites: SiteStore, name: str, account: str | int | None, tasks: int) -> str | None:
+    """Check a site's name, its account and the number of its tasks. Return the account's digits.
+
+    Raises:
+        UsageError: one of them is invalid.
+        NameTaken: a site with this name has joined.
+    """
+    _check_name(name)
+    number = None if account is None else re.sub(r"[\s-]", "", str(account))  # AWS's console shows 1111-2222-3333
+    if number is not None and not re.fullmatch("[0-9]{12}", number):
+        raise UsageError(f"the account is {account!r}: expected the 12 digits of the site's AWS account")
+    if not 1 <= tasks <= limits.MAX_SITE_TASKS:
+        raise UsageError(f"there are {tasks} tasks: expected 1 to {limits.MAX_SITE_TASKS}")
+    if (row := sites.site(name)) is not None and row.left_at is None:
+        raise NameTaken(
+            f"site {name} has joined already: choose another name, or remove it with `edgetrain sites remove {name}`"
+        )
+    return number
+
+
+def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> InvitedTask:
+    """Return a task as an invitation describes it: with its current program, if it has one."""
+    if not is_trained(models, task):
+        return InvitedTask()
+    program, spec = read_program(models, find_index(data, task) or DataIndex.without_data(task))
+    sha256 = program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
+    return InvitedTask(program=sha256, spec=spec)
+
+
+def _check_name(name: object) -> None:
+    if not isinstance(name, str) or not keys.is_id(name):
+        raise UsageError(f"the name is {name!r}: expected 1 to 64 of A-Z a-z 0-9 - _, not starting with - or _")

@@ -1,0 +1,66 @@
+"""Find out whether the devices or browsers that a run needs can come. StartRun does not: they may enrol after it."""
+
+from collections.abc import Callable, Iterable
+from itertools import islice
+from typing import Final
+
+from edgetrain.contracts import DeviceRow, RunInput, TaskSpec
+from edgetrain.federated.fleet.pace import Census
+from edgetrain.federated.fleet.sleep import compute_waking_seconds
+from edgetrain.server.state.fleet.tickets import TicketStore
+
+Enrolled = Callable[[], Iterable[DeviceRow]]
+ENROL: Final = "enrol devices with `edgetrain devices enrol NAME`"
+
+
+def needed_devices(wanted: RunInput) -> int:
+    """Return the fewest devices and browsers with which a round can count."""
+    if wanted.sites or not wanted.devices:
+        return 0
+    return max(wanted.quorum - wanted.functions, wanted.min_devices or 0)
+
+
+def find_waking_seconds(tickets: TicketStore, wanted: RunInput, now: float) -> int:
+    """Return how much longer a run has to wait because its devices sleep."""
+    if wanted.sites or not wanted.devices:
+        return 0
+    return compute_waking_seconds(Census(tickets.pollers.current(now)), wanted.task)
+
+
+def describe_sleep(tickets: TicketStore, wanted: RunInput, now: float) -> tuple[str, ...]:
+    """Return a sentence if a run will wait for sleeping devices."""
+    if not (seconds := find_waking_seconds(tickets, wanted, now)):
+        return ()
+    return (f"Devices of this task are asleep, so the run waits up to {seconds} seconds longer for them.",)
+
+
+def lack_of_devices(enrolled: Enrolled, tickets: TicketStore, wanted: RunInput, spec: TaskSpec) -> str | None:
+    """Return why no round of a run can count with the fleet as it is now, or None."""
+    needed = 0 if _is_handwriting(spec) and spec.learner is None else needed_devices(wanted)
+    known = needed and _count_known(enrolled, tickets, wanted.task, needed, only_devices=spec.learner is not None)
+    if known == needed:
+        return None
+    return (
+        f"a round needs {needed} {'device' if needed == 1 else 'devices'}, but the fleet has {known or 'none'} that may train, and "
+        f"browsers cannot train task {wanted.task!r}"
+    )
+
+
+def _is_handwriting(spec: TaskSpec) -> bool:
+    """Return whether a task learns drawn characters, which are the only examples that the web app collects."""
+    return spec.trainer is None and spec.kind == "classification" and {"background", "ink"} <= spec.preprocessing.keys()
+
+
+def _count_known(enrolled: Enrolled, tickets: TicketStore, task: str, most: int, *, only_devices: bool) -> int:
+    """Count, up to `most`, the devices that may train, and the programs that have asked for the task's work with a user's token."""
+    devices = (
+        row
+        for row in enrolled()
+        if not (row.is_site or row.revoked_at or row.suspended_at)
+        and not ((seen := tickets.checked_in(task, row.device)) and seen.set_aside_at)
+    )
+    count = len(list(islice(devices, most)))
+    if only_devices:
+        return count
+    others = (row for row in tickets.all_checked_in(task) if row.kind == "browser" and not row.set_aside_at)
+    return count + len(list(islice(others, most - count)))

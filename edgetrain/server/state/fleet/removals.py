@@ -1,0 +1,41 @@
+"""Take devices and sites out of the federation: their keys, their unused codes, and their part in rounds that wait."""
+
+from datetime import UTC, datetime
+
+from edgetrain.contracts import DeviceRow, SiteRow
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.server.state.fleet.site_work import stop_waiting_for
+from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.waiting import WaitingTasks
+
+
+def revoke_device(devices: DeviceStore, device: DeviceRow, now: float) -> DeviceRow:
+    """Revoke a device's key, and cancel the codes of its name. If it is revoked already, these are its successor's, and stay."""
+    if device.revoked_at is None:
+        devices.codes.cancel(device.name, now, is_site=False)
+    return devices.revoke(device.device, _time(now))
+
+
+def revoke_site(sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: SiteRow, now: float) -> None:
+    """Remove a site for the operator. Invitations and key go first: after a failure, no site is listed as gone that still has them."""
+    devices.codes.cancel(site.name, now, is_site=True)
+    devices.revoke(site.device, _time(now))
+    let_leave(sites, devices, waiting, site.name, site.device, now)
+
+
+def let_leave(
+    sites: SiteStore, devices: DeviceStore, waiting: WaitingTasks, site: str, device: str, now: float
+) -> None:
+    """Mark the site that has joined with this key as gone, and revoke the key. That is last, so that the site can repeat its request."""
+
+    def left(row: SiteRow | None) -> SiteRow:
+        assert row is not None, "rows of sites are never deleted"  # noqa: S101
+        return row if row.device != device or row.left_at else row.model_copy(update={"left_at": _time(now)})
+
+    if sites.change_site(site, left).device == device:
+        stop_waiting_for(sites, waiting, site, now)
+    devices.revoke(device, _time(now))
+
+
+def _time(now: float) -> str:
+    return datetime.fromtimestamp(now, UTC).isoformat(timespec="seconds")

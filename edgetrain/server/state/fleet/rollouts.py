@@ -1,0 +1,269 @@
+"""Roll model versions out to some or all devices, and back.
+
+The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback. The percentage of devices is stored in the state table
+without a signature, so halting a roll-out needs none.
+"""
+
+import base64
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.common.p256 import is_signed
+from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
+from edgetrain.contracts.devices import RolloutDocument, StagePlan, Stages
+from edgetrain.contracts.quality import Comparison
+from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
+from edgetrain.federated.fleet.rollouts import compute_first_percent, set_percent
+from edgetrain.federated.privacy.audience import describe_device_audience
+from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
+from edgetrain.inputs.declarations import find_kind
+from edgetrain.models.evaluation.comparison import compare_versions, warn_about
+from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
+from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, is_detector
+from edgetrain.server.state.deleted_versions import refuse_deleted_version
+from edgetrain.server.state.fleet.devices import DeviceStore, list_enrolled_ids
+from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.version_interfaces import find_change
+from edgetrain.storage.base import ObjectStore, find_record, read_record, read_verified
+
+
+@dataclass(frozen=True)
+class Rollouts:
+    """The roll-outs of one deployment."""
+
+    devices: DeviceStore
+    models: ObjectStore
+    publisher: Publisher
+    now: Callable[[], datetime]
+
+    def find_replaced(self, manifest: Manifest) -> Manifest | None:
+        """Return the version that devices run in place of this one, if there is one."""
+        version = _find_fallback(self.devices.rollout(manifest.task), manifest.version)
+        key = None if version is None else keys.model_file(manifest.task, version, keys.MANIFEST_FILE)
+        return None if key is None else find_record(self.models, key, Manifest)
+
+    def find_on_trial(self, manifest: Manifest) -> Manifest | None:
+        """Return another version that only some of the devices run, and that a roll-out of this one would also replace."""
+        current = self.devices.rollout(manifest.task)
+        if current is None or current.state != "ROLLING" or current.is_settled:
+            return None
+        if manifest.version in (current.ordered.version, current.ordered.previous):
+            return None
+        return find_record(
+            self.models, keys.model_file(manifest.task, current.ordered.version, keys.MANIFEST_FILE), Manifest
+        )
+
+    def has_begun(self, manifest: Manifest, plan: StagePlan | None) -> bool:
+        """Return whether a version is already rolled out by this plan, so that repeating it replaces nothing."""
+        current = self.devices.rollout(manifest.task)
+        if current is None or current.stages is None or current.state != "ROLLING":
+            return False
+        return (current.ordered.version, current.stages.plan) == (manifest.version, plan)
+
+    def roll_out(
+        self, manifest: Manifest, percent: int, comparison: Comparison | None = None, *, plan: StagePlan | None = None
+    ) -> RolloutDocument:
+        """Roll a version out to `percent` of the devices. The others run the previous version.
+
+        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out. Without a `comparison` with
+        the version that it replaces, their published metrics are compared.
+
+        A `plan` takes the place of `percent`. The same version with the same plan keeps its progress.
+
+        Raises:
+            ModelNotFound: the version cannot be run.
+            DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
+        """
+        if not any(entry.name == keys.ONNX_FILE for entry in manifest.files):
+            manifest = add_attached_onnx(manifest, self.models.get)
+        check_usable(manifest, on_devices=True)
+        if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
+            raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
+        self._sign_manifest(manifest.task, manifest.version)
+        if comparison is None and not self.has_begun(manifest, plan) and (replaced := self.find_replaced(manifest)):
+            comparison = compare_versions(manifest, replaced, find_change(self.models.get, manifest, replaced))
+        warning = warn_about(manifest, comparison, read_onnx_caveats(manifest, self.models.get))
+        if (on_trial := find_change(self.models.get, manifest, self.find_on_trial(manifest))) is not None:
+            warning = f"{warning or ''} {on_trial.summary}".strip()
+        key = next((entry.key for entry in manifest.files if entry.name == keys.SPEC_FILE), None)
+        spec = None if key is None or is_detector(manifest) else read_record(self.models, key, TaskSpec)
+        averages = any(
+            read_record(self.models, entry.key, DetectorSpec).average_iou is not None
+            for entry in manifest.files
+            if entry.name == keys.DETECTOR_FILE
+        )
+
+        def changed(current: Rollout | None) -> Rollout:
+            refuse_deleted_version(self.models.get, manifest.task, manifest.version)
+            if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
+                # The order is renewed, because the stored one may come from a backup and be older than what devices have seen.
+                first = current.first_order
+                rollout = self._sign_order(current, first.task, first.version, first.previous, percent, first=first)
+            else:
+                rollout = self._sign_order(
+                    current, manifest.task, manifest.version, _find_fallback(current, manifest.version), percent
+                )
+            if plan is not None:
+                rollout = self._add_stages(rollout, current, plan, comparison)
+            return _mark_needs(rollout, current, manifest, spec, averages=averages)
+
+        done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
+        remarks = {"notice": describe_device_audience(manifest), "warning": warning}
+        return done.model_copy(update={**remarks, "comparison": comparison})
+
+    def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
+        """Return all devices to the version before the task's last roll-out, which has to have this `sequence` if one is given.
+
+        Raises:
+            UsageError: there is no previous version.
+            RolloutChanged: the last roll-out is another one.
+        """
+
+        def changed(current: Rollout | None) -> Rollout:
+            if current is not None and sequence not in (None, current.number):
+                raise RolloutChanged(
+                    f"the roll-out of task {task!r} is number {current.number} by now, of version "
+                    f"{current.ordered.version}: check it, and try again"
+                )
+            previous = None if current is None else current.ordered.previous
+            if previous is None:
+                raise UsageError(
+                    f"task {task!r} has no previous roll-out to return to: roll out the version that you want"
+                )
+            return _mark_needs(self._sign_order(current, task, previous, None, 100), current, None)
+
+        done = RolloutDocument.of(self.devices.change_rollout(task, changed))
+        manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
+        if manifest is None:
+            return done
+        caveats = read_onnx_caveats(add_attached_onnx(manifest, self.models.get), self.models.get)
+        return done.model_copy(update={"warning": warn_about(manifest, None, caveats)})
+
+    def sign_earlier(self, say: Callable[[str], None]) -> None:
+        """Sign for devices the versions that earlier releases have rolled out, and have signed only with the names of their sites."""
+        orders = [rollout.ordered for rollout in self.devices.rollouts()]
+        for task, version in ((one.task, number) for one in orders for number in (one.version, one.previous) if number):
+            key = partial(keys.model_file, task, version)
+            if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
+                continue  # nothing shows that this is what was rolled out
+            stored = self.models.get(key(keys.MANIFEST_FILE))
+            if self.models.find(key(choose_signature_file(stored, anonymize_manifest(stored)))) is None:
+                try:
+                    self._sign_manifest(task, version)
+                except DataInvalid as error:
+                    say(f"{error}, so devices do not get it: roll out another version of task {task}")
+                else:
+                    say(f"signed version {version} of task {task} for devices, without the names of its sites")
+
+    def _sign_order(
+        self,
+        current: Rollout | None,
+        task: str,
+        version: int,
+        previous: int | None,
+        percent: int,
+        *,
+        first: RolloutOrder | None = None,
+    ) -> Rollout:
+        """Return a roll-out with a new signed order. If that renews a `first` one, the same devices stay selected."""
+        order = RolloutOrder(
+            task=task,
+            sequence=max(1 if current is None else current.ordered.sequence + 1, int(self.now().timestamp())),
+            version=version,
+            previous=previous,
+            ordered_at=self.now().isoformat(timespec="seconds"),
+        )
+        body = order.model_dump_json()
+        signature = base64.b64encode(self.publisher.sign(body.encode())).decode()
+        rollout = Rollout(
+            order=Signed(body=body, signature=signature),
+            first_sequence=None if first is None else first.sequence,
+            ordinal=1 if current is None else current.number + (first is None),
+            percent=percent,
+            chosen=0,
+            halts_at=1,
+            changed_at=order.ordered_at,
+        )
+        return set_percent(rollout, percent, list_enrolled_ids(self.devices), self.now())
+
+    def _add_stages(
+        self, rollout: Rollout, current: Rollout | None, plan: StagePlan, comparison: Comparison | None
+    ) -> Rollout:
+        """Return a roll-out at its plan's first stage, widened to one device, or at the stage that the same plan has reached."""
+        enrolled, order = list_enrolled_ids(self.devices), rollout.first_order
+        if current and current.number == rollout.number and current.stages and current.stages.plan == plan:
+            stages, percent = current.stages, current.percent
+        else:
+            change = None if comparison is None else comparison.interface_change
+            classes = () if change is None else change.added_classes + change.removed_classes
+            stages = Stages(plan=plan, index=0, began_at=rollout.changed_at, changed_classes=classes or None)
+            first = min((compute_first_percent(order, device) for device in enrolled), default=1)
+            percent = min(max(plan.percents[0], first), plan.percents[-1])
+        return set_percent(rollout, percent, enrolled, self.now()).model_copy(update={"stages": stages})
+
+    def _is_intact(self, entry: FileEntry) -> bool:
+        try:
+            read_verified(self.models, entry.key, entry.sha256)
+        except (DataInvalid, ObjectNotFound):
+            return False
+        return True
+
+    def _sign_manifest(self, task: str, version: int) -> None:
+        """Store the signatures of a manifest, unless they exist: of its bytes, and then of those that devices get."""
+        stored = self.models.get(keys.model_file(task, version, keys.MANIFEST_FILE))
+        offered = add_attached_files(anonymize_manifest(stored), self.models.get)
+        for name, body in {keys.SIGNATURE_FILE: stored, choose_signature_file(stored, offered): offered}.items():
+            key = keys.model_file(task, version, name)
+            if self.models.find(key) is None:
+                self.models.put_once(key, self.publisher.sign(body))
+            if not is_signed(self.publisher.public_key(), self.models.get(key), body):
+                raise DataInvalid(
+                    f"{key} does not match the manifest: version {version} was changed after it was signed"
+                )
+
+
+def _mark_needs(
+    rollout: Rollout,
+    current: Rollout | None,
+    new: Manifest | None,
+    spec: TaskSpec | None = None,
+    *,
+    averages: bool = False,
+) -> Rollout:
+    """Mark the versions of a roll-out that not every device can run: those marked in the `current` one, and a `new` one."""
+    not_detectors, onnx = {*((current and current.not_detectors) or ())}, {*((current and current.onnx_models) or ())}
+    if new is not None and new.has_trainer:
+        onnx.add(new.version)
+    elif new is not None and not is_detector(new):
+        not_detectors.add(new.version)
+    learners = {
+        *((current and current.learner_models) or ()),
+        *([new.version] if new and spec and spec.learner else []),
+    }
+    texts = {*((current and current.text_models) or ()), *([new.version] if new and spec and spec.text_inputs else [])}
+    averaging = {*((current and current.averaging_models) or ()), *([new.version] if new and averages else [])}
+    ordered = {rollout.ordered.version, rollout.ordered.previous}
+    kinds = {*((current and current.input_kinds) or ())}
+    if new and spec and not (kind := find_kind(spec)).is_baseline:
+        kinds.add((new.version, kind.name))
+    marks: dict[str, set[Any]] = {
+        "input_kinds": {(version, name) for version, name in kinds if version in ordered},
+        "not_detectors": not_detectors & ordered,
+        "onnx_models": onnx & ordered,
+        "learner_models": learners & ordered,
+        "text_models": texts & ordered,
+        "averaging_models": averaging & ordered,
+    }
+    return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
+
+
+def _find_fallback(current: Rollout | None, version: int) -> int | None:
+    """Return the version for the other devices: that of the current roll-out if it is settled, else its previous version."""
+    if current is None:
+        return None
+    settled = current.settled_version
+    return None if settled == version else settled

@@ -1,0 +1,110 @@
+"""Give work to sites, wake them, and end the wait for them."""
+
+from collections.abc import Collection, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Final
+
+from edgetrain.contracts import PeerMasks, SiteJob, SiteOutcome, SiteTerms, Tally, WakeMessage
+from edgetrain.server.state.fleet.sites import SiteStore, Wake, region_of
+from edgetrain.server.state.waiting import WaitingTasks
+
+AT_ONCE: Final = 16
+
+
+def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
+    """Record each site's job in one run, and wake the site. Sites that have done the same work before keep their results.
+
+    Returns whether all sites are at work, so that the last answer will find all others.
+
+    Raises:
+        TransientError: the state table does not answer.
+    """
+    run_id = next(iter(jobs.values())).terms.run_id
+    earlier = {job.outcome.site: job for job in store.jobs_in(run_id, jobs)}
+
+    def record(site: str) -> SiteJob:
+        return store.change_job(site, run_id, partial(_given, jobs[site]), earlier.get(site))
+
+    def give(job: SiteJob) -> bool:
+        site = job.outcome.site
+        row = rows.get(site)
+        if job.outcome.has_ended:
+            return False
+        message = WakeMessage(run_id=run_id, round=job.terms.round, opened_at=job.opened_at)
+        if row is None:
+            found: dict[str, str] = {}
+        elif is_in_vain:
+            return False
+        elif row.wake is None or (obstacle := wake(row.wake, message)) is None:
+            return True
+        else:
+            found = {} if obstacle == "gone" else {"obstacle": obstacle, "region": region_of(row.wake)}
+        store.change_job(site, run_id, lambda stored: changed(stored or job, is_reachable=False, **found))
+        return False
+
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        recorded = list(pool.map(record, jobs))
+        # Only now: a removal either shows in these rows, or finds the job and ends it.
+        rows = {row.name: row for row in store.named(jobs) if row.left_at is None and row.suspended_at is None}
+        # Peers would spend time and privacy on updates that have no sum.
+        is_in_vain = any(
+            _needs_all(job) and not job.outcome.has_ended and job.outcome.site not in rows for job in recorded
+        )
+        return all(list(pool.map(give, recorded)))
+
+
+def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:
+    """Return what has become of this work at each of its sites."""
+    found = {
+        other.outcome.site: other.outcome
+        for other in store.jobs_in(terms.run_id, terms.sites)
+        if other.terms.has_same_work(terms)
+    }
+    return tuple(found.get(site) or SiteOutcome(site=site) for site in terms.sites)
+
+
+def is_over(job: SiteJob, outcomes: Collection[SiteOutcome]) -> bool:
+    """Return whether there is no reason to wait for work with these outcomes: all have ended, or peers lack one of them for good."""
+    return all(one.has_ended for one in outcomes) or (_needs_all(job) and any(one.is_gone for one in outcomes))
+
+
+def _needs_all(job: SiteJob) -> bool:
+    return job.terms.work == "train" and job.training is not None and isinstance(job.training.masks, PeerMasks)
+
+
+def end_wait_if_done(store: SiteStore, waiting: WaitingTasks, job: SiteJob) -> None:
+    """Let the job's round go on if no site is left to wait for."""
+    if job.task_token is not None and is_over(job, outcomes_of(store, job.terms)):
+        waiting.succeed(job.task_token)
+
+
+def stop_waiting_for(store: SiteStore, waiting: WaitingTasks, site: str, now: float) -> None:
+    """End the unanswered work of a site whose row says that it has left or is suspended. After a failure, repeat the call."""
+
+    def gone(known: SiteJob, stored: SiteJob | None) -> SiteJob:
+        job = stored or known
+        return job if job.outcome.has_ended else changed(job, is_reachable=False)
+
+    for job in store.jobs_of(site):
+        if job.outcome.result is None and now < job.deadline:
+            end_wait_if_done(store, waiting, store.change_job(site, job.terms.run_id, partial(gone, job), job))
+
+
+def changed(job: SiteJob, **outcome: object) -> SiteJob:
+    """Return the job with these fields of its outcome."""
+    return job.model_copy(update={"outcome": job.outcome.model_copy(update=outcome)})
+
+
+def _given(fresh: SiteJob, stored: SiteJob | None) -> SiteJob:
+    fresh = fresh.model_copy(update={"visit": None if stored is None else stored.visit})
+    if stored is None or stored.terms != fresh.terms:
+        return changed(fresh, wakes=1)
+    if stored.outcome.failure is None:
+        return stored
+    return changed(fresh.model_copy(update={"ticket": stored.ticket}), wakes=stored.outcome.wakes + 1)
+
+
+def tallies_in(outcomes: Iterable[SiteOutcome]) -> dict[str, Tally]:
+    """Return the tallies that sites have sent, by site."""
+    return {one.site: one.result.tally for one in outcomes if one.result is not None and one.result.tally is not None}

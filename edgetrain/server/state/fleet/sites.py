@@ -1,0 +1,101 @@
+"""Sites in the state table: those that have joined, and their work. And the call that wakes one."""
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final
+
+from botocore.exceptions import ClientError
+
+from edgetrain import keys, limits
+from edgetrain.contracts import SiteJob, SiteRow, WakeMessage
+from edgetrain.contracts.sites.answers import Obstacle
+from edgetrain.errors import TransientError
+from edgetrain.storage.failures import code_of, translated
+from edgetrain.storage.rows import TableRows
+
+if TYPE_CHECKING:
+    from mypy_boto3_lambda import LambdaClient
+
+#: Sends a message to the function with this ARN, and returns what prevents that, or None. Without a message it only tries.
+Wake = Callable[[str, WakeMessage | None], Obstacle | None]
+#: Lambda's errors. In an opt-in region that the caller's account has not enabled, AWS does not know its credentials.
+OBSTACLE_OF: Final[dict[str, Obstacle]] = {
+    "ResourceNotFoundException": "gone",
+    "AccessDeniedException": "gone",
+    "UnrecognizedClientException": "region",
+}
+
+
+class SiteStore:
+    """The rows of sites. Each method raises `TransientError` if a retry may succeed."""
+
+    def __init__(self, rows: TableRows) -> None:
+        self._rows = rows
+
+    def site(self, name: str) -> SiteRow | None:
+        """Return a site's row, also if it has left; None if it has never joined."""
+        return self._rows.get(keys.DYNAMO_SITES, name, SiteRow)
+
+    def named(self, names: Iterable[str]) -> list[SiteRow]:
+        """Return the rows of those of these sites that have ever joined."""
+        return self._rows.get_many([(keys.DYNAMO_SITES, name) for name in names], SiteRow)
+
+    def sites(self) -> list[SiteRow]:
+        """Return all sites, by name."""
+        return list(self._rows.all(keys.DYNAMO_SITES, SiteRow))
+
+    def page(self, *, limit: int, prefix: str = "", after: str | None = None) -> tuple[list[SiteRow], str | None]:
+        """Return the sites whose names begin with `prefix`, by name (`TableRows.page`)."""
+        return self._rows.page(keys.DYNAMO_SITES, SiteRow, limit=limit, prefix=prefix, after=after)
+
+    def change_site(self, name: str, change: Callable[[SiteRow | None], SiteRow]) -> SiteRow:
+        """Replace a site's row by the result of `change` (`TableRows.change`)."""
+        return self._rows.change(keys.DYNAMO_SITES, name, SiteRow, change)
+
+    def job(self, site: str, run_id: str) -> SiteJob | None:
+        """Return a site's latest work in a run, or None."""
+        return self._rows.get(keys.dynamo_site_work(site), run_id, SiteJob)
+
+    def jobs_of(self, site: str) -> list[SiteJob]:
+        """Return a site's latest work in each run."""
+        return list(self._rows.all(keys.dynamo_site_work(site), SiteJob))
+
+    def jobs_in(self, run_id: str, sites: Iterable[str]) -> list[SiteJob]:
+        """Return these sites' latest work in a run."""
+        return self._rows.get_many([(keys.dynamo_site_work(site), run_id) for site in sites], SiteJob)
+
+    def change_job(
+        self, site: str, run_id: str, change: Callable[[SiteJob | None], SiteJob], known: SiteJob | None = None
+    ) -> SiteJob:
+        """Replace a site's work in a run by the result of `change` (`TableRows.change`)."""
+        return self._rows.change(keys.dynamo_site_work(site), run_id, SiteJob, change, known, _expiry)
+
+
+def _expiry(job: SiteJob) -> float:
+    return job.deadline + limits.SITE_WORK_DAYS * 86_400
+
+
+def waking(client_in: "Callable[[str], LambdaClient]") -> Wake:
+    """Return a function that wakes sites by asynchronous invocations. `client_in` returns Lambda's client for a region."""
+
+    def wake(function: str, message: WakeMessage | None) -> Obstacle | None:
+        client = client_in(region_of(function))
+        try:
+            with translated("a site's function"):
+                if message is None:
+                    client.invoke(FunctionName=function, InvocationType="DryRun")
+                else:
+                    client.invoke(FunctionName=function, InvocationType="Event", Payload=message.model_dump_json())
+        except TransientError:  # after boto3's retries: one site's region must not end the round of all others
+            return "outage"
+        except ClientError as error:
+            if code_of(error) not in OBSTACLE_OF:
+                raise
+            return OBSTACLE_OF[code_of(error)]
+        return None
+
+    return wake
+
+
+def region_of(arn: str) -> str:
+    """Return the region in an ARN."""
+    return arn.split(":")[3]

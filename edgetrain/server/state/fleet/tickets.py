@@ -1,0 +1,435 @@
+"""Devices and browsers in runs: the registry of those that ask for work, the open rounds, and their tickets."""
+
+import random
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+
+from botocore.exceptions import ClientError
+
+from edgetrain import keys, limits
+from edgetrain.contracts import CheckIn, Contract, OpenRound, Receipt, TicketRow
+from edgetrain.errors import TransientError
+from edgetrain.server.state.fleet.pollers import Pollers
+from edgetrain.storage.failures import cancellation_codes, is_contended, translated
+from edgetrain.storage.rows import ABSENT, BODY, CHANGES, EXPIRES, TableRows, row_item, row_key
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+
+Result = TypeVar("Result")
+#: Attributes next to a round in its row. `closed`: the round takes no more updates, whatever its numbers are.
+ROUND, GIVEN, RECEIVED, CLOSED = "round", "given", "received", "closed"
+#: Further ones: the seats that tickets have freed, and when these were last counted. Next to a ticket: its last heartbeat.
+FREED, SWEPT, SEEN = "freed", "swept", "seen"
+#: Attribute names for expressions: DynamoDB reserves some 500 words that expressions may not use as names.
+NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEIVED, CLOSED, FREED, SWEPT, SEEN)}
+#: How long a round's row is kept after its deadline. Every poll reads it.
+KEPT_SECONDS: Final = 86_400
+CONDITION_FAILED: Final = "ConditionalCheckFailed"
+#: The longest pause before the first retry of a write that has met a transaction is twice this; it doubles again each time.
+CONFLICT_SECONDS: Final = 0.02
+
+
+@dataclass(frozen=True)
+class Opened:
+    """A round that devices may join, with the numbers of its tickets and updates."""
+
+    round: OpenRound
+    given: int
+    received: int
+    closed: bool
+    #: The seats that lost, declined and refused tickets have freed, and when these were last counted.
+    freed: int = 0
+    swept_at: float = 0.0
+
+    @property
+    def has_seat(self) -> bool:
+        """Return whether another ticket may be given."""
+        return self.given < self.round.seats + self.freed
+
+    def waits(self, now: float) -> bool:
+        """Return whether another update would count."""
+        return not self.closed and self.received < self.round.goal and now < self.round.deadline
+
+
+class TicketStore(Protocol):
+    """The tickets as the steps of a round and the API use them. Each method raises `TransientError` if a retry may succeed."""
+
+    @property
+    def pollers(self) -> Pollers:
+        """Return the sample of the clients that poll the API."""
+        ...
+
+    # --- the registry
+
+    def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
+        """Replace a client's row by the result of `change` (`TableRows.change`). A row without a history expires."""
+        ...
+
+    def checked_in(self, task: str, client: str) -> CheckIn | None:
+        """Return a client's row, or None."""
+        ...
+
+    def all_checked_in(self, task: str) -> Iterator[CheckIn]:
+        """Yield the rows of all clients that have asked for work on this task."""
+        ...
+
+    def some_checked_in(self, task: str, clients: Iterable[str]) -> list[CheckIn]:
+        """Return the rows of these clients. Missing rows are left out."""
+        ...
+
+    def add_browser(self, person: str, client: str, now: float, until: float) -> int:
+        """Record a new browser of a person until the time `until`. Return how many of the person's browsers are recorded now."""
+        ...
+
+    # --- open rounds
+
+    def open(self, row: OpenRound) -> Opened:
+        """Open a round for devices. A round that was open already keeps its secret and its numbers, and a closed one stays closed."""
+        ...
+
+    def openings(self, task: str) -> tuple[Opened, ...]:
+        """Return a task's open rounds. The answer may be slightly out of date."""
+        ...
+
+    def opened(self, task: str, run_id: str) -> Opened | None:
+        """Return the run's latest open round, or None."""
+        ...
+
+    def take_seat(self, opened: Opened) -> bool:
+        """Reserve one more ticket; return False if there are no seats left."""
+        ...
+
+    def free_seat(self, row: OpenRound) -> None:
+        """Let another client have the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
+        ...
+
+    def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
+        """Set the freed seats to the `count` of the round's tickets, unless another request has begun that since `opened` was read."""
+        ...
+
+    def close(self, task: str, run_id: str, place: float) -> int:
+        """Close the round at this `OpenRound.place` for good: nothing more counts. Return how many have counted (0 if the row is gone)."""
+        ...
+
+    # --- tickets
+
+    def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
+        """Return a ticket's row, or None."""
+        ...
+
+    def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
+        """Return all tickets of a round, by client."""
+        ...
+
+    def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
+        """Store a ticket's row unless there is one, and return the stored row."""
+        ...
+
+    def change_ticket(
+        self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
+    ) -> TicketRow:
+        """Replace a ticket's row by the result of `change` (`TableRows.change`)."""
+        ...
+
+    def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
+        """Store `TicketRow.seen_at`, and return whether that has changed it. The row stays as it is, so that `count` is not disturbed."""
+        ...
+
+    def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
+        """Count an update atomically: the ticket gets its receipt, and the round one more update.
+
+        Return False if the round has enough updates, or is closed.
+
+        Raises:
+            TransientError: the ticket's row is no longer `checked`, or every attempt conflicted with another one.
+        """
+        ...
+
+
+class _Browser(Contract):
+    """An empty row: only its existence matters."""
+
+
+class _Secret(Contract):
+    """A round's first secret. Like the tickets that are derived from it, it outlasts the round's row."""
+
+    secret: str
+
+
+class DynamoTickets:
+    """`TicketStore` in LedgerTable."""
+
+    def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
+        self._client, self._table, self._sleep = client, table, sleep
+        self._rows = TableRows(client, table)
+        self.pollers = Pollers(self._rows)
+
+    # --- the registry
+
+    def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
+        """See `TicketStore`."""
+        return self._rows.change(keys.dynamo_check_ins(task), client, CheckIn, change, until=_expiry)
+
+    def checked_in(self, task: str, client: str) -> CheckIn | None:
+        """See `TicketStore`."""
+        return self._rows.get(keys.dynamo_check_ins(task), client, CheckIn)
+
+    def all_checked_in(self, task: str) -> Iterator[CheckIn]:
+        """See `TicketStore`."""
+        return self._rows.all(keys.dynamo_check_ins(task), CheckIn)
+
+    def some_checked_in(self, task: str, clients: Iterable[str]) -> list[CheckIn]:
+        """See `TicketStore`."""
+        return self._rows.get_many([(keys.dynamo_check_ins(task), client) for client in clients], CheckIn)
+
+    def add_browser(self, person: str, client: str, now: float, until: float) -> int:
+        """See `TicketStore`. DynamoDB deletes expired rows up to two days late, so they are filtered out here."""
+        partition = keys.dynamo_person(person)
+        self._rows.add(partition, client, _Browser(), expires_at=until)
+        return sum(1 for item in self._rows.items(partition) if float(item[EXPIRES]["N"]) > now)
+
+    # --- open rounds
+
+    def open(self, row: OpenRound) -> Opened:
+        """See `TicketStore`."""
+        partition = keys.dynamo_open(row.task)
+        until = row.deadline + KEPT_SECONDS
+        restored = self._restore(row)
+        row = restored.round
+        beside = {ROUND: row.place, GIVEN: restored.given, RECEIVED: restored.received, EXPIRES: int(until)}
+        if self._despite_conflicts(
+            lambda: self._rows.write(
+                partition,
+                row.run_id,
+                row,
+                {name: {"N": str(value)} for name, value in beside.items()},
+                ConditionExpression=f"{ABSENT} OR #round < :round",
+                ExpressionAttributeNames=_names("#round"),
+                ExpressionAttributeValues={":round": {"N": str(row.place)}},
+            )
+        ):
+            return restored
+        known = self.opened(row.task, row.run_id)
+        if known is None or known.round.place != row.place:  # a later round has replaced it
+            return Opened(row, 0, 0, closed=True)
+        row = row.model_copy(update={"secret": known.round.secret})
+        self._update(
+            row.task,
+            row.run_id,
+            f"SET #body = :body, #{EXPIRES} = :until",
+            {":body": {"S": row.model_dump_json()}, ":until": {"N": str(int(until))}, ":round": {"N": str(row.place)}},
+            condition="#round = :round",
+        )
+        return self.opened(row.task, row.run_id) or known
+
+    def _restore(self, row: OpenRound) -> Opened:
+        """Return a round with the secret and the numbers of its earlier openings, if any: its row may have expired since then.
+
+        With another secret, a device whose update has counted would get a second ticket.
+        """
+        key = keys.dynamo_round_secrets(row.task, row.run_id), str(row.place)
+        if self._rows.add(*key, _Secret(secret=row.secret)) or (first := self._rows.get(*key, _Secret)) is None:
+            return Opened(row, 0, 0, closed=False)
+        own = [ticket for ticket in self.tickets(row.run_id, row.round) if ticket.is_evaluation == row.is_evaluation]
+        received = sum(ticket.receipt is not None for ticket in own)
+        return Opened(row.model_copy(update={"secret": first.secret}), len(own), received, closed=False)
+
+    def openings(self, task: str) -> tuple[Opened, ...]:
+        """See `TicketStore`. The query is not strongly consistent, which halves its price: a client that misses a round asks again."""
+        items = self._rows.items(keys.dynamo_open(task), is_consistent=False)
+        return tuple(_opened(item) for item in items if item["SK"]["S"] != keys.DYNAMO_FLEET)
+
+    def opened(self, task: str, run_id: str) -> Opened | None:
+        """See `TicketStore`."""
+        item = self._rows.item(keys.dynamo_open(task), run_id)
+        return None if item is None else _opened(item)
+
+    def take_seat(self, opened: Opened) -> bool:
+        """See `TicketStore`."""
+        row = opened.round
+        return self._update(
+            row.task,
+            row.run_id,
+            "ADD #given :one",
+            {":one": {"N": "1"}, ":round": {"N": str(row.place)}, ":most": {"N": str(row.seats + opened.freed)}},
+            condition="#round = :round AND #given < :most AND attribute_not_exists(#closed)",
+        )
+
+    def free_seat(self, row: OpenRound) -> None:
+        """See `TicketStore`."""
+        values = {":one": {"N": "1"}, ":round": {"N": str(row.place)}}
+        self._update(row.task, row.run_id, "ADD #freed :one", values, condition="#round = :round")
+
+    def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
+        """See `TicketStore`. Each sweep counts anew, so it corrects a seat that was freed twice, or by a client that has come back."""
+        row = opened.round
+        times = {":now": {"N": repr(now)}, ":round": {"N": str(row.place)}}
+        is_own = self._update(
+            row.task,
+            row.run_id,
+            "SET #swept = :now",
+            {**times, ":before": {"N": repr(opened.swept_at)}},
+            condition="#round = :round AND (attribute_not_exists(#swept) OR #swept = :before)",
+        )
+        if not is_own:
+            return opened
+        freed = count(self.tickets(row.run_id, row.round))
+        if freed != opened.freed:
+            values = {**times, ":freed": {"N": str(freed)}}
+            self._update(
+                row.task, row.run_id, "SET #freed = :freed", values, condition="#round = :round AND #swept = :now"
+            )
+        return replace(opened, freed=freed, swept_at=now)
+
+    def close(self, task: str, run_id: str, place: float) -> int:
+        """See `TicketStore`."""
+        self._update(
+            task,
+            run_id,
+            "SET #closed = :yes",
+            {":yes": {"BOOL": True}, ":round": {"N": str(place)}},
+            condition="#round = :round",
+        )
+        closed = self.opened(task, run_id)
+        return closed.received if closed is not None and closed.round.place == place else 0
+
+    def _update(self, task: str, run_id: str, expression: str, values: dict[str, Any], *, condition: str) -> bool:
+        """Change an open round's row in place, which allows concurrent changes; return whether the condition was met."""
+        return self._despite_conflicts(
+            lambda: self._rows.update_item(
+                keys.dynamo_open(task),
+                run_id,
+                UpdateExpression=expression,
+                ConditionExpression=condition,
+                ExpressionAttributeNames=_names(expression, condition),
+                ExpressionAttributeValues=values,
+            )
+        )
+
+    # --- tickets
+
+    def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
+        """See `TicketStore`."""
+        return self._rows.get(keys.dynamo_tickets(run_id, round_number), ticket, TicketRow)
+
+    def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
+        """See `TicketStore`."""
+        rows = map(_ticket, self._rows.items(keys.dynamo_tickets(run_id, round_number)))
+        return sorted(rows, key=lambda row: row.client)
+
+    def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
+        """See `TicketStore`."""
+        is_new = self._rows.add(keys.dynamo_tickets(run_id, round_number), ticket, row)
+        return row if is_new else self.ticket(run_id, round_number, ticket) or row
+
+    def change_ticket(
+        self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
+    ) -> TicketRow:
+        """See `TicketStore`."""
+        partition = keys.dynamo_tickets(run_id, round_number)
+        return self._despite_conflicts(lambda: self._rows.change(partition, ticket, TicketRow, change))
+
+    def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
+        """See `TicketStore`."""
+        return self._despite_conflicts(
+            lambda: self._rows.update_item(
+                keys.dynamo_tickets(run_id, round_number),
+                ticket,
+                UpdateExpression="SET #seen = :seen",
+                ConditionExpression="attribute_exists(PK) AND (attribute_not_exists(#seen) OR #seen <> :seen)",
+                ExpressionAttributeNames=_names("#seen"),
+                ExpressionAttributeValues={":seen": {"N": repr(seen_at)}},
+            )
+        )
+
+    def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
+        """See `TicketStore`."""
+        items = self._counting(opened, ticket, checked, receipt)
+
+        def transact() -> None:
+            with translated(f"receipt of {receipt.client}"):
+                self._client.transact_write_items(TransactItems=items)
+
+        try:
+            self._despite_conflicts(transact)
+        except ClientError as error:
+            of_the_round, of_the_ticket = cancellation_codes(error) or ("", "")
+            if (
+                of_the_ticket == CONDITION_FAILED
+            ):  # the other request may have counted this update, and filled the round
+                raise TransientError(f"the ticket of {receipt.client} was changed by another request") from error
+            if of_the_round == CONDITION_FAILED:
+                return False
+            raise
+        return True
+
+    def _despite_conflicts(self, write: Callable[[], Result]) -> Result:
+        """Write to a round's or a ticket's row. DynamoDB refuses that while the transaction of `count` holds the row, so it is retried."""
+        for attempt in range(1, CHANGES):
+            try:
+                return write()
+            except TransientError as error:
+                if not is_contended(error.__cause__):
+                    raise
+            self._sleep(random.uniform(0, CONFLICT_SECONDS * 2**attempt))  # noqa: S311 - no secret
+        return write()
+
+    def _counting(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> Sequence[Any]:
+        """Build the transaction. Its conditions: the round is open, needs another update, and the ticket is unchanged."""
+        counted = checked.model_copy(update={"state": "COUNTED", "receipt": receipt})
+        tickets = keys.dynamo_tickets(opened.run_id, opened.round)
+        adding, wanted = "ADD #received :one", "#round = :round AND #received < :goal AND attribute_not_exists(#closed)"
+        unchanged = "#body = :standing"
+        return [
+            {
+                "Update": {
+                    "TableName": self._table,
+                    "Key": row_key(keys.dynamo_open(opened.task), opened.run_id),
+                    "UpdateExpression": adding,
+                    "ConditionExpression": wanted,
+                    "ExpressionAttributeNames": _names(adding, wanted),
+                    "ExpressionAttributeValues": {
+                        ":one": {"N": "1"},
+                        ":round": {"N": str(opened.place)},
+                        ":goal": {"N": str(opened.goal)},
+                    },
+                }
+            },
+            {
+                "Put": {
+                    "TableName": self._table,
+                    "Item": row_item(tickets, ticket, counted),
+                    "ConditionExpression": unchanged,
+                    "ExpressionAttributeNames": _names(unchanged),
+                    "ExpressionAttributeValues": {":standing": {"S": checked.model_dump_json()}},
+                }
+            },
+        ]
+
+
+def _expiry(row: CheckIn) -> float | None:
+    return None if row.has_history else row.seen_at + limits.CHECK_IN_DAYS * 86_400
+
+
+def _opened(item: Any) -> Opened:
+    return Opened(
+        OpenRound.model_validate_json(item[BODY]["S"]),
+        int(item[GIVEN]["N"]),
+        int(item[RECEIVED]["N"]),
+        closed=CLOSED in item,
+        freed=int(item.get(FREED, {"N": 0})["N"]),
+        swept_at=float(item.get(SWEPT, {"N": 0})["N"]),
+    )
+
+
+def _ticket(item: Any) -> TicketRow:
+    row = TicketRow.model_validate_json(item[BODY]["S"])
+    return row.model_copy(update={"seen_at": float(item[SEEN]["N"])}) if SEEN in item else row
+
+
+def _names(*expressions: str) -> dict[str, str]:
+    """Return the attribute names that the expressions use: DynamoDB refuses unused ones."""
+    return {alias: name for alias, name in NAMES.items() if any(alias in expression for expression in expressions)}

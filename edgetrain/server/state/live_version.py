@@ -1,0 +1,39 @@
+"""Find the version that `live` stands for."""
+
+from typing import TypeVar
+
+from edgetrain import keys
+from edgetrain.contracts import RunInput, ServedPointer, TrainingInput
+from edgetrain.contracts.base import LIVE_VERSION
+from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.errors import ModelNotFound
+from edgetrain.server.state.fleet.devices import DeviceStore
+from edgetrain.storage.base import ObjectStore, find_record
+
+Input = TypeVar("Input", RunInput, TrainingInput)
+
+
+def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int | None:
+    """Return the version that was promoted last, or else the last one whose roll-out has reached all devices."""
+    if (pointer := find_record(models, keys.served_pointer(task), ServedPointer)) is not None:
+        return pointer.version
+    rollout = None if devices is None else devices.rollout(task)
+    if rollout is not None and rollout.settled_version is not None:
+        return rollout.settled_version
+    return 1 if task == PRETRAINED_TASK and models.find(keys.model_file(task, 1, keys.MANIFEST_FILE)) else None
+
+
+def require_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int:
+    """Return the task's live version, or raise `ModelNotFound`."""
+    if (version := find_live_version(models, devices, task)) is None:
+        raise ModelNotFound(
+            f"task {task!r} has no live version: promote one, roll one out to all devices, or name a version by its number"
+        )
+    return version
+
+
+def resolve_base_version(models: ObjectStore, devices: DeviceStore | None, given: Input) -> Input:
+    """Return the input with a number in place of the `base_version` `live`. Raises `ModelNotFound` if no version is live."""
+    if given.base_version != LIVE_VERSION:
+        return given
+    return given.model_copy(update={"base_version": require_live_version(models, devices, given.task)})

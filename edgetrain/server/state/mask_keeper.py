@@ -1,0 +1,96 @@
+"""The mask keeper as a function that the steps of a round call, and the storage of the keeper itself."""
+
+import base64
+import json
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    AnsweredRound,
+    Contract,
+    KeeperTerms,
+    KeyQuestion,
+    MaskedRound,
+    SeedsQuestion,
+    SumQuestion,
+)
+from edgetrain.errors import MasksRefused, TransientError
+from edgetrain.storage.failures import translated
+from edgetrain.storage.rows import TableRows
+
+if TYPE_CHECKING:
+    from mypy_boto3_lambda import LambdaClient
+
+#: The fields of the function's answers.
+UNREADABLE, MASKS = "unreadable", "masks"
+
+
+class DeployedKeeper:
+    """`MaskKeeper` as a Lambda function, in this account or in another one."""
+
+    def __init__(self, client: "LambdaClient", function: str) -> None:
+        self._client, self._function = client, function
+
+    @property
+    def account(self) -> str | None:
+        """Return the account of the function; None if it is not named by its ARN."""
+        return self._function.split(":")[4] if self._function.startswith("arn:") else None
+
+    def terms(self) -> KeeperTerms:
+        """See `MaskKeeper`."""
+        return KeeperTerms.model_validate(self._ask(KeyQuestion()))
+
+    def unreadable(self, question: SeedsQuestion) -> tuple[str, ...]:
+        """See `MaskKeeper`."""
+        return tuple(self._ask(question)[UNREADABLE])
+
+    def masks(self, question: SumQuestion) -> bytes:
+        """See `MaskKeeper`."""
+        return base64.b64decode(self._ask(question)[MASKS])
+
+    def _ask(self, question: Contract) -> dict[str, Any]:
+        with translated("the mask keeper"):
+            reply = self._client.invoke(FunctionName=self._function, Payload=question.model_dump_json())
+            answer = json.loads(reply["Payload"].read())
+        if "FunctionError" not in reply:
+            return cast("dict[str, Any]", answer)
+        kind, message = answer.get("errorType"), answer.get("errorMessage")
+        if kind == MasksRefused.__name__:
+            raise MasksRefused(message)
+        raise TransientError(f"the mask keeper failed: {kind}: {message}")
+
+
+class SealedKey(Contract):
+    """The keeper's private key, encrypted by its key in KMS, in base64."""
+
+    ciphertext: str
+
+
+#: The encryption context of the ciphertext in KMS.
+PURPOSE: Final = {"purpose": "edgetrain mask keeper"}
+
+
+def read_private_key(rows: TableRows, kms: Any, key_id: str, fresh: bytes) -> bytes:
+    """Return the keeper's private key, which is `fresh` if it has none yet. KMS decrypts it only for the keeper's role."""
+    partition, sort = keys.KEEPER_KEY
+    with translated("the mask keeper's key"):
+        row = rows.get(partition, sort, SealedKey)
+        if row is None:
+            sealed = kms.encrypt(KeyId=key_id, Plaintext=fresh, EncryptionContext=PURPOSE)["CiphertextBlob"]
+            row = SealedKey(ciphertext=base64.b64encode(sealed).decode())
+            if not rows.add(partition, sort, row):  # another process was faster
+                row = rows.get(partition, sort, SealedKey) or row
+        opened = kms.decrypt(KeyId=key_id, CiphertextBlob=base64.b64decode(row.ciphertext), EncryptionContext=PURPOSE)
+    return bytes(opened["Plaintext"])
+
+
+class KeptAnswers:
+    """`AnsweredRounds` in the keeper's own table."""
+
+    def __init__(self, rows: TableRows) -> None:
+        self._rows = rows
+
+    def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
+        """See `AnsweredRounds`."""
+        partition, sort = keys.keeper_round(question.nonce, question.run_id, question.round)
+        return self._rows.claim(partition, sort, row)

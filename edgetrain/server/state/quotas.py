@@ -1,0 +1,24 @@
+"""Read the account's quotas."""
+
+from typing import Any
+
+from botocore.exceptions import ClientError
+
+from edgetrain.storage.failures import code_of, translated
+
+
+def concurrency_quota(functions: Any) -> int | None:
+    """Return the concurrent executions that functions without a reservation share, or None if the caller may not read them.
+
+    `functions` is a client of Lambda.
+
+    Raises:
+        TransientError: Lambda is busy or unreachable.
+    """
+    try:
+        with translated("Lambda's account settings"):
+            return int(functions.get_account_settings()["AccountLimit"]["UnreservedConcurrentExecutions"])
+    except ClientError as error:
+        if code_of(error) != "AccessDeniedException":
+            raise
+        return None

@@ -1,0 +1,121 @@
+"""A run's row, record and status, for steps and for readers. `edgetrain.server.history` reads its rounds."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+
+from edgetrain import keys, limits
+from edgetrain.contracts import (
+    AT_SITES,
+    CountedUpdate,
+    CountedUpdates,
+    DataIndex,
+    ReportedRound,
+    RunRecord,
+    RunRow,
+)
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.executions import Status
+from edgetrain.errors import InvalidRunInput, PermanentError, RunNotFound
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, find_record, read_record
+from edgetrain.storage.executions import Execution
+
+
+@dataclass(frozen=True)
+class RunState:
+    """A run's row and its status. `error` and `cause` say why it did not succeed."""
+
+    row: RunRow
+    status: Status
+    error: str | None = None
+    cause: str | None = None
+
+
+def assume_execution(row: RunRow, now: float) -> Execution:
+    """Return the likely state of a running row's execution that Step Functions does not know: not yet, or no longer."""
+    age = now - datetime.fromisoformat(row.created_at).timestamp()
+    return Execution(row.execution_arn, "RUNNING" if age < limits.EXECUTION_KEPT_DAYS * 86_400 else "ABORTED")
+
+
+def settled(
+    state_table: StateTable,
+    describe: Callable[[str], Execution | None],
+    row: RunRow,
+    clock: Callable[[], float] = time.time,
+) -> RunState:
+    """Return the state of a run.
+
+    An aborted or timed-out execution cannot update the run's row. If the row says RUNNING, look at the execution (`describe`, see
+    `Executions`), and if that has ended read the row again: it may have recorded its end, or another may have resumed the run.
+    """
+    while row.status == "RUNNING":
+        execution = describe(row.execution_arn) or assume_execution(row, clock())
+        if execution.status == "RUNNING":
+            return RunState(row, "RUNNING")
+        ended, row = row.execution_arn, state_table.run(row.run_id)
+        if row.status == "RUNNING" and row.execution_arn == ended:
+            return RunState(row, execution.status, execution.error, execution.cause)
+    return RunState(row, row.status, row.error, row.cause)
+
+
+def first_row(record: RunRecord) -> RunRow:
+    """Return the row with which a run begins."""
+    return RunRow(
+        run_id=record.run_id,
+        task=record.task,
+        status="RUNNING",
+        execution_arn=record.execution_arn,
+        created_at=record.created_at,
+        rounds=record.input.rounds,
+        is_reported=record.is_reported,
+        strategy=record.method,
+    )
+
+
+def find_row(state_table: StateTable, run_id: str) -> RunRow | None:
+    """Return a run's row, or None."""
+    try:
+        return state_table.run(run_id)
+    except RunNotFound:
+        return None
+
+
+def not_found(run_id: str) -> RunNotFound:
+    """Return the error for a missing run."""
+    return RunNotFound(f"there is no run {run_id!r}: `edgetrain runs list` lists all runs")
+
+
+def refuse_deleted_run(row: RunRow | None, action: str, error: type[PermanentError] = InvalidRunInput) -> None:
+    """Raise `error` if only a run's records are left. `action` is a participle, such as "resumed"."""
+    if row is not None and row.deleted_at is not None:
+        raise error(
+            f"run {row.run_id!r} was deleted on {row.deleted_at[:10]}, so it cannot be {action}: `edgetrain runs show {row.run_id}` shows "
+            "its records, and a new run needs another id"
+        )
+
+
+def read_run_record(runs: ObjectStore, run_id: str) -> RunRecord:
+    """Read `run.json`. Raises `ObjectNotFound` if there is none."""
+    return read_record(runs, keys.run_record(run_id), RunRecord)
+
+
+def read_index_of(data: ObjectStore, run: RunRecord) -> DataIndex:
+    """Read the index of a run's data. That of a run whose data are all at sites is empty."""
+    return (
+        DataIndex.without_data(run.task) if run.dataset_id == AT_SITES else read_record(data, run.index_key, DataIndex)
+    )
+
+
+def last_updates(runs: ObjectStore, run: RunRecord, round_number: int) -> dict[str, CountedUpdate]:
+    """Return each client's last counted update after a round. There are none before the first, or if clients keep no state."""
+    if not round_number or not run.client.has_state:
+        return {}
+    return read_record(runs, keys.counted_updates(run.run_id, round_number), CountedUpdates).clients
+
+
+def list_measuring_devices(runs: ObjectStore, run_id: str) -> tuple[str, ...]:
+    """Return the devices that have measured in a run without rounds; none before its end."""
+    reported = find_record(runs, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)
+    return () if reported is None else reported.devices

@@ -1,0 +1,199 @@
+"""Start and resume runs. A call for a run that is in progress joins it.
+
+A run's executions are numbered (`keys.name_execution`). Step Functions uses a name for only one execution, and answers a second start with
+the same name and input with the first one. So if two callers start or resume a run at the same time, one starts it and the other joins.
+"""
+
+import itertools
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any, Literal, NamedTuple, Protocol
+
+from edgetrain import keys
+from edgetrain.contracts import RunInput, RunRecord, RunRow
+from edgetrain.errors import InvalidRunInput, RunInputDiffers, TransientError, UsageError
+from edgetrain.server.state.run_history import RunState, find_row, not_found, refuse_deleted_run, settled
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.resuming import check_resumable, check_same
+from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.executions import Execution, Executions, fresh_run_id
+
+
+class RunAccess(Protocol):
+    """The runs' records and rows, and their executions."""
+
+    @property
+    def runs(self) -> ObjectStore: ...
+
+    @property
+    def state_table(self) -> StateTable: ...
+
+    @property
+    def executions(self) -> Executions: ...
+
+
+@dataclass(frozen=True)
+class StartedRun:
+    """A run and its current execution, or its last one if the run is complete.
+
+    `attached`: an earlier call, or another caller, had started it.
+    """
+
+    run_id: str
+    execution_arn: str
+    how: Literal["started", "attached", "complete"] = "started"
+
+
+class RunExecution(NamedTuple):
+    """An execution of a run, and its parsed input, which has the run's id."""
+
+    execution: Execution
+    input: RunInput
+
+
+def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: datetime | None = None) -> StartedRun:
+    """Start a run with this input, in the form that a person would type; if a run with its `run_id` exists, resume it.
+
+    Raises:
+        InvalidRunInput: the input has a `run_id` and is wrong. (Without a `run_id`, StartRun checks it.)
+        RunInputDiffers: there is a run with this id and another input.
+    """
+    document = json.dumps(dict(run_input))
+    if run_input.get("run_id") is None:
+        run_id = fresh_run_id(run_input["task"], now or datetime.now(UTC))
+        arn = played.executions.start(run_id, document)
+        if arn is None:
+            raise TransientError(f"an execution named {run_id!r} was started at the same time: try again")
+        return StartedRun(run_id, arn)
+    parsed = parse_input(dict(run_input), stored=True)
+    run_id = str(parsed.run_id)
+    record = find_record(played.runs, keys.run_record(run_id), RunRecord)
+    if record is None:
+        parse_input(dict(run_input))
+        return _start(played, parsed, document)
+    check_resumable(record, dict(run_input))
+    return _resume(played, parsed, document)
+
+
+#: The former name, which people's copies of `notebooks/federated.ipynb` use.
+start_run = start_or_resume
+
+
+def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> StartedRun:
+    """Continue after the run's last finished step with the input in its record, until `rounds` rounds are done in total.
+
+    A run that has no record yet takes the input of its latest execution.
+
+    Raises:
+        RunNotFound: there is no such run.
+        UsageError: it has as many rounds already.
+    """
+    if not keys.is_id(run_id):
+        raise not_found(run_id)
+    if (record := find_record(access.runs, keys.run_record(run_id), RunRecord)) is not None:
+        # Without fields that the record lacks: functions deployed by an earlier version would refuse them.
+        recorded, document = record.input, record.input.model_dump(mode="json", exclude_unset=True)
+    elif (latest := find_latest_execution(access.executions, run_id)) is not None:
+        # As it was typed, because the task's defaults apply to what was left out.
+        recorded, document = latest.input, json.loads(str(latest.execution.input)) | {"run_id": run_id}
+    else:
+        raise not_found(run_id)
+    row = find_row(access.state_table, run_id)
+    if rounds is None and row is not None:
+        rounds = _find_unrecorded_rounds(access.executions, row)
+    if rounds is not None:
+        has = recorded.rounds if row is None else row.rounds
+        if recorded.is_evaluation:
+            raise UsageError(f"run {run_id!r} only measures a version: to train that, start a run with --base-version")
+        if rounds <= has:
+            raise UsageError(f"run {run_id!r} has {has} rounds: expected a larger total")
+        recorded = recorded.model_copy(update={"rounds": rounds})
+        document["rounds"] = rounds
+    return _resume(access, recorded, json.dumps(document, ensure_ascii=False, separators=(",", ":")))
+
+
+def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
+    """Return the larger total of rounds with which a run was resumed, if StartRun has neither recorded nor refused it."""
+    if not keys.parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
+        return None
+    latest = find_latest_execution(executions, row.run_id, after=row.execution_arn)
+    if latest is None or latest.execution.status == "FAILED" or latest.input.rounds <= row.rounds:
+        return None
+    return latest.input.rounds
+
+
+def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
+    run_id = str(wanted.run_id)
+    row = find_row(access.state_table, run_id)
+    if row is None:  # StartRun has not written it yet
+        return _start(access, wanted, document)
+    refuse_deleted_run(row, "resumed")
+    state = settled(access.state_table, access.executions.describe, row)
+    if state.status == "SUCCEEDED" and wanted.rounds <= row.rounds:
+        return StartedRun(run_id, row.execution_arn, "complete")
+    if state.status == "RUNNING" and access.executions.describe(row.execution_arn) is not None:
+        if wanted.rounds > row.rounds:
+            raise RunInputDiffers(
+                f"run {run_id!r} is running: rounds was {row.rounds}, now {wanted.rounds}: expected the same number until the run has ended"
+            )
+        return StartedRun(run_id, row.execution_arn, "attached")
+    return _start(access, wanted, document, after=row.execution_arn)
+
+
+def find_latest_execution(executions: Executions, run_id: str, *, after: str = "") -> RunExecution | None:
+    """Return the latest of a run's numbered executions that follow the one with the ARN `after`, or None.
+
+    A run's row names an execution only after its StartRun, which takes seconds in a cold function.
+    """
+    latest = None
+    for name in _list_names(run_id, after):
+        if (execution := executions.named(name)) is None:
+            break
+        if (given := _parse_own_input(execution, name, run_id)) is not None:
+            latest = RunExecution(execution, given)
+    return latest
+
+
+def find_running_execution(executions: Executions, state: RunState) -> str | None:
+    """Return the ARN of a run's execution in progress, also if its row does not name it yet; otherwise None."""
+    if state.status == "RUNNING":
+        return state.row.execution_arn
+    latest = find_latest_execution(executions, state.row.run_id, after=state.row.execution_arn)
+    return latest.execution.arn if latest is not None and latest.execution.status == "RUNNING" else None
+
+
+def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str = "") -> StartedRun:
+    """Start the next execution of the run, or return the one that another caller has started meanwhile."""
+    run_id = str(wanted.run_id)
+    for name in _list_names(run_id, after):
+        arn = access.executions.start(name, document)
+        if arn is not None:
+            return StartedRun(run_id, arn)
+        execution = access.executions.named(name)
+        if execution is None or execution.status != "RUNNING":
+            continue
+        if (running_input := _parse_own_input(execution, name, run_id)) is not None:
+            record = find_record(access.runs, keys.run_record(run_id), RunRecord)
+            if record is not None:
+                running_input, wanted = record.fill_defaults(running_input), record.fill_defaults(wanted)
+            check_same(f"run {run_id!r}", running_input, wanted)
+            return StartedRun(run_id, execution.arn, "attached")
+    raise AssertionError("counting has no end")
+
+
+def _list_names(run_id: str, after: str) -> Iterator[str]:
+    """Yield, without end, the names for a run's executions that follow the one with the ARN `after`."""
+    for number in itertools.count(keys.parse_execution_number(run_id, after) + 1):
+        yield keys.name_execution(run_id, number)
+
+
+def _parse_own_input(execution: Execution, name: str, run_id: str) -> RunInput | None:
+    """Return the input of the execution `name` with the run's id, or None if it is invalid or another run's."""
+    try:
+        parsed = parse_input(json.loads(execution.input or "null"), stored=True)
+    except (InvalidRunInput, ValueError):
+        return None
+    return parsed.model_copy(update={"run_id": run_id}) if (parsed.run_id or name) == run_id else None

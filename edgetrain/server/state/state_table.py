@@ -1,0 +1,206 @@
+"""The state table: receipts, refusals, seals, runs and versions in one DynamoDB table (keys: `edgetrain.keys`)."""
+
+import time
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Protocol
+
+from edgetrain import keys
+from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
+from edgetrain.errors import RunNotFound, UpdateLate
+from edgetrain.storage.rows import ABSENT, TableRows, row_key
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+
+
+class StateTable(Protocol):
+    """The state table as the steps of a round use it. Reads are strongly consistent."""
+
+    def create_run(self, row: RunRow) -> RunRow:
+        """Add a run's row unless there is one; return the stored row."""
+        ...
+
+    def run(self, run_id: str) -> RunRow:
+        """Return a run's row. Raises `RunNotFound` if there is none."""
+        ...
+
+    def change_run(self, run_id: str, change: Callable[[RunRow], RunRow]) -> RunRow:
+        """Replace a run's row by the result of `change`, without losing what other executions write. Return the new row.
+
+        `change` may be called more than once.
+
+        Raises:
+            RunNotFound: there is no such run.
+            TransientError: every attempt conflicted with another change.
+        """
+        ...
+
+    def runs(self) -> list[RunRow]:
+        """Return all runs, newest first."""
+        ...
+
+    def put_receipt(self, receipt: Receipt) -> Receipt:
+        """Record that an update counts; return the stored receipt.
+
+        Raises:
+            UpdateLate: the round is sealed and has no receipt of this client.
+        """
+        ...
+
+    def receipt(self, run_id: str, round_number: int, client: str) -> Receipt | None:
+        """Return one client's receipt, or None."""
+        ...
+
+    def receipts(self, run_id: str, round_number: int, clients: Iterable[str]) -> list[Receipt]:
+        """Return the receipts of these clients in a round, by client."""
+        ...
+
+    def put_refusal(self, refusal: Refusal) -> None:
+        """Record why an update does not count; the latest reason is kept."""
+        ...
+
+    def refusals(self, run_id: str, round_number: int, clients: Iterable[str]) -> list[Refusal]:
+        """Return the refusals of these clients in a round, by client."""
+        ...
+
+    def seal(self, run_id: str, round_number: int, missing: Iterable[str]) -> None:
+        """Seal a round: later receipts are refused. `missing` are the round's clients that may have no receipt yet.
+
+        Sealing it again has no effect.
+        """
+        ...
+
+    def is_sealed(self, run_id: str, round_number: int) -> bool:
+        """Return whether a round is sealed."""
+        ...
+
+    def claim_version(self, task: str, run_id: str) -> int:
+        """Return the version number under which a run publishes: the next free one, and the same for every retry."""
+        ...
+
+    def privacy_budget(self, task: str) -> PrivacyBudget:
+        """Return the privacy budget of a task's data, and how much of it private runs have used."""
+        ...
+
+    def change_privacy_budget(self, task: str, change: Callable[[PrivacyBudget], PrivacyBudget]) -> PrivacyBudget:
+        """Replace a budget by the result of `change`, without losing what another run used meanwhile.
+
+        `change` may be called more than once, and may raise to leave the budget unchanged. Returns the stored budget.
+
+        Raises:
+            TransientError: every attempt conflicted with another change.
+        """
+        ...
+
+
+class DynamoStateTable:
+    """The state table in DynamoDB."""
+
+    def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
+        self._client, self._table = client, table
+        self._rows = TableRows(client, table, sleep=sleep)
+
+    # --- runs
+
+    def create_run(self, row: RunRow) -> RunRow:
+        """See `StateTable`."""
+        return row if self._rows.add(keys.DYNAMO_RUNS, row.run_id, row) else self.run(row.run_id)
+
+    def run(self, run_id: str) -> RunRow:
+        """See `StateTable`."""
+        return _there(run_id, self._rows.get(keys.DYNAMO_RUNS, run_id, RunRow))
+
+    def change_run(self, run_id: str, change: Callable[[RunRow], RunRow]) -> RunRow:
+        """See `StateTable`."""
+        return self._rows.change(keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_there(run_id, row)))
+
+    def runs(self) -> list[RunRow]:
+        """See `StateTable`."""
+        rows = self._rows.all(keys.DYNAMO_RUNS, RunRow)
+        return sorted(rows, key=lambda row: (row.created_at, row.run_id), reverse=True)
+
+    # --- rounds
+
+    def put_receipt(self, receipt: Receipt) -> Receipt:
+        """See `StateTable`."""
+        if self._rows.add(*_receipt_key(receipt.run_id, receipt.round, receipt.client), receipt):
+            return receipt
+        stored = self.receipt(receipt.run_id, receipt.round, receipt.client)
+        if stored is None:
+            raise UpdateLate(f"round {receipt.round} was sealed before this update's receipt", client=receipt.client)
+        return stored
+
+    def receipt(self, run_id: str, round_number: int, client: str) -> Receipt | None:
+        """See `StateTable`."""
+        return self._rows.get(*_receipt_key(run_id, round_number, client), Receipt)
+
+    def receipts(self, run_id: str, round_number: int, clients: Iterable[str]) -> list[Receipt]:
+        """See `StateTable`."""
+        wanted = [_receipt_key(run_id, round_number, client) for client in sorted(set(clients))]
+        return self._rows.get_many(wanted, Receipt)
+
+    def put_refusal(self, refusal: Refusal) -> None:
+        """See `StateTable`."""
+        self._rows.put(*_refusal_key(refusal.run_id, refusal.round, refusal.client), refusal)
+
+    def refusals(self, run_id: str, round_number: int, clients: Iterable[str]) -> list[Refusal]:
+        """See `StateTable`."""
+        wanted = [_refusal_key(run_id, round_number, client) for client in sorted(set(clients))]
+        return self._rows.get_many(wanted, Refusal)
+
+    def seal(self, run_id: str, round_number: int, missing: Iterable[str]) -> None:
+        """See `StateTable`. The key of each missing receipt is blocked, so either the receipt or the block is written, never both.
+
+        Receipts thus share no item. Transactions that all checked one seal would cancel one another.
+        """
+        self._rows.block([_receipt_key(run_id, round_number, client) for client in missing])
+        self._rows.put_item(row_key(keys.dynamo_round(run_id, round_number), keys.DYNAMO_SEAL))
+
+    def is_sealed(self, run_id: str, round_number: int) -> bool:
+        """See `StateTable`."""
+        return self._rows.item(keys.dynamo_round(run_id, round_number), keys.DYNAMO_SEAL) is not None
+
+    # --- versions
+
+    def claim_version(self, task: str, run_id: str) -> int:
+        """See `StateTable`. If two runs publish at the same time, only one gets the number, and the other takes the next."""
+        partition = keys.dynamo_model(task)
+        while True:
+            taken = self._versions(partition)
+            mine = next((number for number, owner in taken.items() if owner == run_id), None)
+            if mine is not None:
+                return mine
+            number = max(taken, default=0) + 1
+            item = {**row_key(partition, f"{keys.DYNAMO_VERSION}{number:06d}"), "run_id": {"S": run_id}}
+            if self._rows.put_item(item, ConditionExpression=ABSENT):
+                return number
+
+    # --- privacy
+
+    def privacy_budget(self, task: str) -> PrivacyBudget:
+        """See `StateTable`."""
+        return self._rows.get(keys.DYNAMO_PRIVACY, task, PrivacyBudget) or PrivacyBudget(task=task)
+
+    def change_privacy_budget(self, task: str, change: Callable[[PrivacyBudget], PrivacyBudget]) -> PrivacyBudget:
+        """See `StateTable`."""
+        return self._rows.change(
+            keys.DYNAMO_PRIVACY, task, PrivacyBudget, lambda row: change(row or PrivacyBudget(task=task))
+        )
+
+    def _versions(self, partition: str) -> dict[int, str]:
+        items = self._rows.items(partition, keys.DYNAMO_VERSION)
+        return {int(item["SK"]["S"].removeprefix(keys.DYNAMO_VERSION)): item["run_id"]["S"] for item in items}
+
+
+def _there(run_id: str, row: RunRow | None) -> RunRow:
+    if row is None:
+        raise RunNotFound(f"there is no run {run_id!r}")
+    return row
+
+
+def _receipt_key(run_id: str, round_number: int, client: str) -> tuple[str, str]:
+    return keys.dynamo_client(run_id, client), keys.dynamo_receipt(round_number)
+
+
+def _refusal_key(run_id: str, round_number: int, client: str) -> tuple[str, str]:
+    return keys.dynamo_client(run_id, client), keys.dynamo_refusal(round_number)

@@ -1,0 +1,27 @@
+"""The files that a task's trainers name, in ModelsBucket. Each content is stored once for all programs and versions of the task."""
+
+from edgetrain import keys
+from edgetrain.common.delivery import Delivery
+from edgetrain.common.pieces import verified
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.trainers import contents_of
+from edgetrain.errors import TaskChanged
+from edgetrain.storage.base import ObjectStore, put_pieces
+
+
+def store_files(models: ObjectStore, spec: TaskSpec, delivery: Delivery) -> None:
+    """Upload those of a program's named files that the bucket lacks.
+
+    Raises:
+        TaskChanged: one has changed since the build; it is not stored.
+    """
+    for name, file in contents_of(spec.trainer).items():
+        key = keys.trainer_file(spec.task, file.sha256)
+        if models.find(key) is None:
+            changed = TaskChanged(f"{name} has changed since task {spec.task} was built: try again")
+            put_pieces(models, key, verified(delivery.pieces(file.sha256), file.size, file.sha256, changed))
+
+
+def delivery_from(models: ObjectStore, task: str) -> Delivery:
+    """Return the delivery of a task's named files from the bucket."""
+    return Delivery(lambda sha256: models.pieces(keys.trainer_file(task, sha256)))

@@ -1,0 +1,60 @@
+"""Decide who may download a version: its weights can reveal the rows that they were trained on (docs/security.md#who-can-download)."""
+
+from collections.abc import Callable
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, RunRecord
+from edgetrain.contracts.records import VersionAccess
+from edgetrain.errors import ObjectNotFound
+from edgetrain.storage.base import Record, parse_record
+
+#: Returns the bytes of an object, or raises `ObjectNotFound`.
+Get = Callable[[str], bytes]
+#: A run with noise has written one of these entries of a lineage.
+OF_PRIVATE_RUNS: Final = ("epsilon", "privacy", "example_uses")
+
+
+def is_open(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
+    """Return whether everybody who can sign in may download a version.
+
+    An operator's decision counts first. Without one, a version is open if it was ever rolled out, or reveals no owner's data.
+    """
+    task, version = manifest.task, manifest.version
+    if (access := _find(get_model, keys.model_file(task, version, keys.ACCESS_FILE), VersionAccess)) is not None:
+        return access.is_open
+    if not reveals_owners_data(manifest, get_model, get_run):
+        return True
+    try:
+        return bool(get_model(keys.model_file(task, version, keys.SIGNATURE_FILE)))
+    except ObjectNotFound:
+        return False
+
+
+def reveals_owners_data(manifest: Manifest, get_model: Get, get_run: Get) -> bool:
+    """Return whether sites or devices have trained a version, or one that it descends from, without noise.
+
+    A run or a base version whose record is gone counts as such.
+    """
+    current: Manifest | None = manifest
+    while current is not None:
+        lineage = current.lineage
+        has_noise = not lineage.keys().isdisjoint(OF_PRIVATE_RUNS)
+        if not has_noise and "sites" in lineage:
+            return True
+        if not has_noise and lineage.get("architecture") == "federated":
+            run = _find(get_run, keys.run_record(lineage["run_id"]), RunRecord)
+            if run is None or run.input.devices:
+                return True
+        base = lineage.get("base_version")
+        if not isinstance(base, int) or base >= current.version:
+            return False
+        current = _find(get_model, keys.model_file(current.task, base, keys.MANIFEST_FILE), Manifest)
+    return True
+
+
+def _find(get: Get, key: str, kind: type[Record]) -> Record | None:
+    try:
+        return parse_record(get(key), key, kind)
+    except ObjectNotFound:
+        return None

@@ -1,0 +1,58 @@
+"""Read the interfaces of published versions, and compare them. This module does not import NumPy."""
+
+from collections.abc import Callable
+
+from edgetrain import keys
+from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
+from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.models.evaluation.interface_changes import describe_change
+from edgetrain.models.inference.interfaces import describe_interface, read_served_interface
+from edgetrain.models.inference.versions import explain_unusable
+from edgetrain.storage.base import ObjectStore, find_record, parse_record
+
+
+def find_live(models: ObjectStore, task: str) -> Manifest | None:
+    """Return the version that answers now, by the task's `served.json`. The pretrained detector does so without a promotion."""
+    pointer = find_record(models, keys.served_pointer(task), ServedPointer)
+    if pointer is None and task != PRETRAINED_TASK:
+        return None
+    key = keys.model_file(task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
+    live = find_record(models, key, Manifest)
+    return None if live is None or (explain_unusable(live) and not live.has_trainer) else live
+
+
+def find_change(get: Callable[[str], bytes], new: Manifest | TaskSpec, old: Manifest | None) -> InterfaceChange | None:
+    """Return how a version, or a model that is not yet published, differs from an `old` one. `get` returns the bytes stored at a key.
+
+    A damaged version must not prevent its own replacement, so the result names the damage.
+    """
+    if old is None or (
+        isinstance(new, Manifest) and _list_descriptions(new) == _list_descriptions(old) and not new.has_trainer
+    ):
+        return None
+    try:
+        interface = describe_interface(new) if isinstance(new, TaskSpec) else _read_interface(get, new)
+        return describe_change(interface, _read_interface(get, old), old.version)
+    except (DataInvalid, ObjectNotFound) as error:
+        summary = f"The interface cannot be compared with that of version {old.version}: {error}."
+        return InterfaceChange(other_version=old.version, refuses_input=False, summary=summary)
+
+
+def find_live_change(models: ObjectStore, spec: TaskSpec) -> InterfaceChange | None:
+    """Return how a model of this `task.json` would differ from the live version."""
+    return find_change(models.get, spec, find_live(models, spec.task))
+
+
+def _list_descriptions(version: Manifest) -> dict[str, str]:
+    return {file.name: file.sha256 for file in version.files if file.name in (keys.SPEC_FILE, keys.DETECTOR_FILE)}
+
+
+def _read_interface(get: Callable[[str], bytes], version: Manifest) -> ModelInterface:
+    if keys.DETECTOR_FILE in _list_descriptions(version):
+        key = keys.model_file(version.task, version.version, keys.DETECTOR_FILE)
+        return describe_interface(parse_record(get(key), key, DetectorSpec))
+    key = keys.model_file(version.task, version.version, keys.SPEC_FILE)
+    return read_served_interface(parse_record(get(key), key, TaskSpec), version.version, get)

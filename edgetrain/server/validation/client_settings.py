@@ -1,0 +1,98 @@
+"""The settings of a run's clients, from its input, its task and its strategy. Only runs with a client side import NumPy here."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.contracts import CUSTOM_STRATEGY, WITH_CLIENT_SIDE, ClientHalf, ClientSettings, RunInput, TaskSpec
+from edgetrain.contracts.tunable import convert_values
+from edgetrain.errors import InvalidRunInput, StrategyInvalid
+from edgetrain.federated.privacy.example_settings import apply_example_privacy
+from edgetrain.server.validation.combinations import SHARED_MOMENTS, Draft, check_combinations, has_room_for, name_of
+from edgetrain.server.validation.trainers import check_corrections, check_optimizer
+
+#: The clients' `proximal_mu` with `fedprox`, unless the input or the task has one.
+PROXIMAL_MU: Final = 0.01
+
+
+def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientSettings:
+    """Return the settings of the run's clients. `code` is the source of a user's own strategy.
+
+    Raises:
+        InvalidRunInput: a setting does not apply to this task, optimiser or strategy.
+        StrategyInvalid: the user's strategy cannot be used.
+    """
+    client = merged_settings(run_input, spec.client if spec.learner is None else ClientSettings())
+    if client.tunable:
+        try:
+            values = convert_values(client.tunable, {} if spec.trainer is None else spec.trainer.tunable)
+        except ValueError as error:
+            raise InvalidRunInput(f"client.tunable: {error}") from error
+        client = client.model_copy(update={"tunable": values})
+    for name in ("mirror", "views"):
+        if getattr(client, name) and spec.trainer is not None and spec.kind == "detection":
+            raise InvalidRunInput(
+                f"client.{name} is true: expected false for a trainer, which changes its images itself"
+            )
+        if getattr(client, name) and spec.kind != "detection":
+            raise InvalidRunInput(
+                f"client.{name} is true: expected false for task {spec.task!r}, which is not a detector"
+            )
+    if run_input.client.shared_moments and client.optimizer != "adam":
+        raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
+    if client.unusable is not None:
+        raise InvalidRunInput(f"client.{client.unusable}")
+    if client.strategy is not None:
+        raise InvalidRunInput(
+            f"task {spec.task!r} has a strategy in its client settings: remove it there, and give it to the run"
+        )
+    if (client_side := _client_side_of(run_input, spec, client, code)) is not None:
+        client = client.model_copy(update={"strategy": client_side, "shared_moments": False})
+    check_combinations(Draft(run_input, spec=spec, client=client))
+    if spec.trainer is not None:
+        check_corrections(run_input.strategy.name, client, spec.trainer)
+    return apply_example_privacy(client, run_input, spec)
+
+
+def merged_settings(run_input: RunInput, of_task: ClientSettings) -> ClientSettings:
+    """Return the task's settings with the input's. A task's `shared_moments` apply only with Adam, and where the run allows them."""
+    settings = run_input.client.over(of_task)
+    if run_input.strategy.name == "fedprox" and run_input.client.proximal_mu is None and not settings.proximal_mu:
+        settings = settings.model_copy(update={"proximal_mu": PROXIMAL_MU})
+    is_possible = settings.optimizer == "adam" and has_room_for(SHARED_MOMENTS, Draft(run_input))
+    return settings if is_possible else settings.model_copy(update={"shared_moments": False})
+
+
+def _client_side_of(run_input: RunInput, spec: TaskSpec, client: ClientSettings, code: bytes) -> ClientHalf | None:
+    wanted = run_input.strategy
+    if not run_input.local_layers and wanted.name not in {*WITH_CLIENT_SIDE, CUSTOM_STRATEGY}:
+        return None
+    from edgetrain.federated.strategies import get_strategy
+    from edgetrain.federated.strategies.checked import CheckedStrategy
+    from edgetrain.federated.strategies.client_sides import describe_client_side, describe_local_layers
+
+    strategy, client_side = get_strategy(wanted, code=code), None
+    if isinstance(strategy, CheckedStrategy):
+        if wanted.rule != strategy.rule:
+            raise StrategyInvalid(
+                f"strategy.rule is {wanted.rule}, and its file has {strategy.rule}: start the run with --strategy FILE"
+            )
+        client_side = describe_client_side(wanted.name, strategy, wanted.code)
+        if client_side is not None and (optimizers := getattr(strategy.strategy, "optimizers", None)) is not None:
+            _check_optimizers(client_side, optimizers, spec, client)
+    return (
+        describe_local_layers(run_input.local_layers, spec)
+        if client_side is None and run_input.local_layers
+        else client_side
+    )
+
+
+def _check_optimizers(
+    client_side: ClientHalf, optimizers: Sequence[str], spec: TaskSpec, client: ClientSettings
+) -> None:
+    if spec.trainer is not None:
+        check_optimizer(name_of(client_side), optimizers, spec.trainer)
+    if client.optimizer not in optimizers:
+        raise InvalidRunInput(
+            f"the clients' optimizer is {client.optimizer}: expected {' or '.join(optimizers)} with {name_of(client_side)}; give "
+            f"--optimizer {optimizers[0]}, and a --learning-rate for it"
+        )

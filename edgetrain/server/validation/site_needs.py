@@ -1,0 +1,195 @@
+"""Give a run the masks and the noise that its sites have declared, and check that their budgets have room for it."""
+
+from collections.abc import Mapping, Sequence
+from decimal import ROUND_FLOOR, Context
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import (
+    DEFAULT_DELTA,
+    MIN_MASKED,
+    BudgetUse,
+    ClientSettings,
+    DeclaredBudget,
+    DeclaredTask,
+    ExamplePrivacy,
+    ExamplePrivacySettings,
+    KeeperTerms,
+    RunDefaults,
+    RunInput,
+    SiteDeclaration,
+    SiteNeeds,
+    TaskSpec,
+)
+from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, SAMPLING_RATE
+from edgetrain.contracts.sites.answers import by_cause
+from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
+from edgetrain.federated.privacy.example_settings import apply_example_privacy, count_private_steps
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
+from edgetrain.federated.privacy.site_budgets import (
+    Steps,
+    calibrate_default_noise,
+    compute_site_epsilon,
+    list_measurement_steps,
+)
+from edgetrain.server.validation.client_settings import merged_settings
+from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.inputs import check_input
+
+Declared = Mapping[str, SiteDeclaration]
+#: Rounds a chosen epsilon, so that people can read and repeat it.
+SHOWN: Final = Context(prec=3, rounding=ROUND_FLOOR)
+RAISE: Final = (
+    "an owner can raise max_example_epsilon, deploy or start the site again, and report that with `edgetrain site join`"
+)
+
+
+def needs_of(
+    wanted: RunInput, spec: TaskSpec, declared: Declared, defaults: RunDefaults | None = None
+) -> SiteNeeds | None:
+    """Return what a run gets and spends because of these declarations of its sites; None if that is nothing.
+
+    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run.
+
+    Raises:
+        InvalidRunInput: the run cannot have what its sites require.
+        PrivacyBudgetSpent: too few of its sites have room for it.
+    """
+    tasks = {site: one.tasks[wanted.task] for site, one in declared.items() if wanted.task in one.tasks}
+    budgets = {site: budget for site in tasks if (budget := declared[site].budget) is not None}
+    if spec.learner is not None and not wanted.is_evaluation:
+        private = [site for site in tasks if site in budgets or declared[site].has_site_budget]
+        if private and not _has_quorum(wanted, private):
+            raise InvalidRunInput(
+                f"sites: {', '.join(private)} would refuse (noise: a privacy budget cannot cover the sums of the learner "
+                f"{spec.learner.name}): leave out such sites, or train a network"
+            )
+    measuring = {site: list_measurement_steps(tasks[site].metrics_noise, spec) for site in budgets}
+    unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
+    needs_noise = wanted.example_privacy is None and wanted.privacy is None and not wanted.is_evaluation
+    noiseless = list(budgets) if needs_noise else []
+    needs = SiteNeeds()
+    if (unmasked or noiseless) and not _has_quorum(wanted, {*unmasked, *noiseless}):
+        noiseless = noiseless if spec.learner is None else []  # its quorum does not need them
+        rate = (defaults and defaults.sampling_rate) or SAMPLING_RATE
+        needs = SiteNeeds(
+            masks_for=tuple(unmasked),
+            example_privacy=_default_privacy(wanted, spec, budgets, measuring, rate) if noiseless else None,
+        )
+        wanted = needs.filled_into(wanted)
+        _check_chosen(wanted, spec, unmasked, noiseless)
+    noisy = tuple(site for site in budgets if measuring[site] and wanted.sites_report)
+    needs = needs.model_copy(update={"budgets": _uses(wanted, spec, budgets, measuring), "noisy": noisy})
+    return None if needs == SiteNeeds() else needs
+
+
+def lacks_masks(wanted: RunInput, site: SiteDeclaration) -> bool:
+    """Return whether a site requires masks, and the input does not say whether the run has some."""
+    needs_keeper = site.tasks.get(wanted.task, DeclaredTask()).needs_keeper
+    return (needs_keeper or bool(site.peers)) and "secure_aggregation" not in wanted.model_fields_set
+
+
+def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -> None:
+    """Raise `InvalidRunInput` if a masked run cannot reach its quorum, because sites require larger sums than it guarantees."""
+    fewest = max(wanted.fewest_masked, keeper.fewest)
+    required = {site: one.tasks.get(wanted.task, DeclaredTask()).min_sites or 0 for site, one in declared.items()}
+    refusing = [site for site, size in required.items() if size > fewest]
+    if refusing and not wanted.is_evaluation and not _has_quorum(wanted, refusing):
+        needed = max(required.values())
+        remedy = f"--min-clients {needed}" if needed <= len(wanted.sites) else f"at least {needed} sites"
+        raise InvalidRunInput(
+            f"sites: {', '.join(refusing)} would refuse (cohort: a masked sum may have only {fewest} sites, fewer than min_sites): "
+            f"expected {remedy}"
+        )
+
+
+def warn_of_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings) -> tuple[str, ...]:
+    """Return a warning if sites would take one step in a round. They do not declare their `min_steps`, so the run may start."""
+    if not wanted.sites or wanted.is_evaluation or spec.learner or spec.trainer or client.full_batch:
+        return ()
+    if client.steps == 1:
+        option = "--steps"
+    elif client.steps is None and client.epochs == 1 and client.batch_size >= limits.WHOLE_BATCH:
+        option = "--epochs"
+    else:
+        return ()
+    return (
+        f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {option} 2.",
+    )
+
+
+def _has_quorum(wanted: RunInput, refusing: Sequence[str] | set[str]) -> bool:
+    return len(wanted.sites) - len(refusing) >= wanted.quorum
+
+
+def _default_privacy(
+    wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps], rate: float
+) -> ExamplePrivacySettings:
+    """Return the settings for the site that has least left, of those that have anything left."""
+    steps = wanted.rounds * count_private_steps(merged_settings(wanted, spec.client), rate)
+    noises = {site: calibrate_default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
+    spent = [site for site, noise in noises.items() if noise is None]
+    if len(spent) == len(budgets) or not _has_quorum(wanted, spent):
+        causes = ((site, f"budget: {_spent(budgets[site])}, which leaves no room for this run") for site in spent)
+        raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
+    step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
+    delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
+    epsilon = min(compute_rdp_epsilon([(step, steps)], delta), MAX_EXAMPLE_EPSILON)
+    return ExamplePrivacySettings(
+        epsilon=float(SHOWN.create_decimal_from_float(epsilon)), delta=delta, sampling_rate=rate
+    )
+
+
+def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noiseless: Sequence[str]) -> None:
+    """Check an input with the choices. A refusal says where they come from, since the user has not typed them."""
+    if unmasked and len(wanted.sites) < MIN_MASKED:
+        raise InvalidRunInput(
+            f"sites: {unmasked[0]} would refuse (masks: its updates leave only in a masked sum): expected at least {MIN_MASKED} sites"
+        )
+    try:
+        check_combinations(Draft(wanted, "deployment", spec))
+        check_input(wanted)
+    except InvalidRunInput as error:
+        reasons: list[str] = []
+        if unmasked:
+            reasons.append(f"masks: secure_aggregation is required by {', '.join(unmasked)}")
+        if noiseless:
+            reasons.append(f"noise: example_privacy is required by {', '.join(noiseless)}")
+        raise InvalidRunInput(f"{error} ({'; '.join(reasons)})") from error
+
+
+def _uses(
+    wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps]
+) -> tuple[BudgetUse, ...]:
+    """Return what the run takes of each budget. A run that may end early needs room only for its first round."""
+    if wanted.example_privacy is None or not budgets:
+        return ()
+    client = apply_example_privacy(merged_settings(wanted, spec.client), wanted, spec)
+    assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
+    step, steps = client.example_privacy, client.steps or 0
+    least = steps * (wanted.rounds if wanted.target is None and wanted.budget_dollars is None else 1)
+    needed = {site: compute_site_epsilon(budget, [(step, least)]) for site, budget in budgets.items()}
+    short = [site for site, budget in budgets.items() if needed[site] > budget.epsilon]
+    if not _has_quorum(wanted, short):
+        causes = (
+            (site, f"budget: {_spent(budgets[site])}, and this run would raise that to {needed[site]:.4g}")
+            for site in short
+        )
+        raise PrivacyBudgetSpent(
+            f"sites: {by_cause(causes)}: expected a smaller --example-epsilon, or none, so that one is chosen; or {RAISE}"
+        )
+    return tuple(
+        _use(site, budget, [(step, steps * wanted.rounds)], measuring[site]) for site, budget in budgets.items()
+    )
+
+
+def _use(site: str, budget: DeclaredBudget, training: Steps, measuring: Steps) -> BudgetUse:
+    trained, measured = compute_site_epsilon(budget, training), compute_site_epsilon(budget, [*training, *measuring])
+    after, lacks = (measured, None) if measured <= budget.epsilon else (trained, "metrics")
+    if trained > budget.epsilon:
+        after, lacks = budget.epsilon, "all rounds"
+    return BudgetUse(site=site, budget=budget.epsilon, before=compute_site_epsilon(budget), after=after, lacks=lacks)
+
+
+def _spent(budget: DeclaredBudget) -> str:
+    return f"epsilon {compute_site_epsilon(budget):.3g} of {budget.epsilon:g} is spent"

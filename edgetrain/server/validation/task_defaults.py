@@ -1,0 +1,73 @@
+"""Choose which of a task's defaults a run gets: its `fedsgd` as a whole, or its local training (ADR 71)."""
+
+from math import sqrt
+from typing import Final
+
+from edgetrain.contracts import DataIndex, FedSgd, RunDefaults, RunInput, RunRecord, TaskSpec
+from edgetrain.server.validation.run_options import FLAGS
+
+#: With fewer rounds, that many single steps do not train a new model.
+MIN_ROUNDS: Final = 20
+#: The gradient of a smaller sample of the clients is noisy, so the server's steps shrink with the root of its size.
+LARGE_SAMPLE: Final = 50
+#: The factor on the server's steps if a run continues a trained model.
+CONTINUED: Final = 0.3
+
+
+def choose_defaults(
+    wanted: RunInput, spec: TaskSpec, index: DataIndex, base_run: RunRecord | None, *, has_site_budgets: bool
+) -> tuple[RunDefaults | None, tuple[str, ...]]:
+    """Return the task's defaults for a run and, if the task has `fedsgd`, a sentence on whether the run gets it.
+
+    `base_run` has trained the base version.
+    """
+    defaults = wanted.defaults_for(spec, index)
+    if defaults is None or defaults.fedsgd is None:
+        return defaults, ()
+    cause = "the privacy budget of a site" if has_site_budgets else _find_conflict(wanted)
+    remedy = ""
+    if cause is None and wanted.strategy.name != "fedmuon":
+        cause, remedy = _find_drawback(wanted, defaults.fedsgd, base_run), " --strategy fedmuon selects it anyway."
+    if cause is None:
+        fitted = defaults.model_copy(update={"fedsgd": _scale_steps(defaults.fedsgd, wanted, len(index.clients))})
+        return fitted, (
+            "The run uses the task's `fedsgd`: in each round, a client takes one step on all its examples.",
+        )
+    note = (
+        f"Because of {cause}, the run uses the task's `client` settings, and not its `fedsgd`, which usually learns more if clients "
+        f"differ.{remedy}"
+    )
+    return defaults.model_copy(update={"fedsgd": None}), () if wanted.client.full_batch else (note,)
+
+
+def _find_conflict(wanted: RunInput) -> str | None:
+    """Return the name of a setting that `fedsgd` would override, or give another meaning."""
+    if wanted.privacy is not None or wanted.example_privacy is not None:
+        return "differential privacy"
+    fields = [
+        *(f"client.{name}" for name in wanted.client.model_dump(exclude_none=True)),
+        *(f"strategy.{name}" for name in wanted.strategy.list_fedsgd_conflicts()),
+        *(name for name in ("local_layers", "cohorts") if getattr(wanted, name)),
+    ]
+    return FLAGS.get(fields[0], fields[0]) if fields else None
+
+
+def _find_drawback(wanted: RunInput, fedsgd: FedSgd, base_run: RunRecord | None) -> str | None:
+    """Return why a run gets `fedsgd` only on request. Owners' rounds are slow, and a single gradient shows more of their rows."""
+    if wanted.devices:
+        return "--sites" if wanted.sites else "--devices"
+    if base_run is not None and base_run.client.full_batch:  # local epochs would undo what it has learned
+        return None
+    least = min(MIN_ROUNDS, fedsgd.rounds)
+    return f"--rounds below {least}" if "rounds" in wanted.model_fields_set and wanted.rounds < least else None
+
+
+def _scale_steps(fedsgd: FedSgd, wanted: RunInput, clients: int) -> FedSgd:
+    """Return the settings with the server's learning rate for this run on data with this many `clients`."""
+    is_given = wanted.cohort is not None or "clients_per_round" in wanted.model_fields_set
+    drawn = wanted.clients_per_round if is_given else fedsgd.clients_per_round
+    has_all = wanted.sites or (not wanted.devices and drawn >= clients)
+    factor = 1.0 if has_all else sqrt(min(1.0, drawn / LARGE_SAMPLE))
+    if wanted.base_version is not None:
+        factor = min(factor, CONTINUED)
+    return fedsgd.model_copy(update={"server_learning_rate": float(f"{factor * fedsgd.server_learning_rate:.3g}")})

@@ -1,0 +1,44 @@
+"""List the settings that have no effect in some runs. `make generate` writes this table into the manual."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from edgetrain.contracts import RunInput
+from edgetrain.server.validation.combinations import SIMULATION, Draft, Feature
+from edgetrain.server.validation.run_options import FLAGS
+
+
+@dataclass(frozen=True)
+class Unused:
+    """A field of the input that has no effect in a run with a feature. It is accepted, so that one input serves several kinds of runs."""
+
+    field: str
+    within: Feature
+    why: str
+
+
+_ONLY_FUNCTIONS: Final = Feature("a run without devices or sites", lambda run: not run.input.devices)
+UNUSED: Final = (
+    Unused("device_wait_seconds", _ONLY_FUNCTIONS, "a round waits only for them"),
+    Unused("max_device_examples", _ONLY_FUNCTIONS, "it limits only their updates; max_examples limits all"),
+    Unused(
+        "over_select",
+        Feature("a run without devices", lambda run: run.input.sites or not run.input.devices),
+        "only devices and browsers get spare tickets",
+    ),
+    Unused("round_timeout_seconds", SIMULATION, "a simulated round waits for all its clients"),
+    Unused("max_concurrency", SIMULATION, "clients train in processes, which `cores` limits"),
+    Unused("rounds_per_execution", SIMULATION, "no state machine runs its rounds"),
+)
+
+
+def notes_on_unused(run: Draft) -> Iterator[str]:
+    """Yield a sentence for each field that has no effect in this run, unless it has its default, as most fields of a stored input do."""
+    defaults = {"round_timeout_seconds": run.input.default_deadline}
+    for unused in UNUSED:
+        field = unused.field
+        default = defaults.get(field, RunInput.model_fields[field].default)
+        if unused.within.is_in(run) and getattr(run.input, field) != default:
+            name = f"{field} ({FLAGS[field]})" if field in FLAGS else field
+            yield f"{name} has no effect in {unused.within.name}, because {unused.why}."

@@ -1,0 +1,172 @@
+"""The time that functions need for a model's heavy frozen layers, and the refusal of work that they would not finish.
+
+Each invocation is assumed to start without cached features. Trained layers are not counted.
+"""
+
+from collections.abc import Callable
+from functools import partial
+from math import ceil
+from statistics import fmean
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.function_memory import FunctionMemory
+from edgetrain.contracts import ClientSettings, DataIndex, RunInput, TaskSpec
+from edgetrain.contracts.tasks import FrozenCost
+from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.server.validation.data_and_program import import_command
+
+#: The last round reads a test example for its answer, its loss, the reference and the verdict.
+UNCACHED_PASSES: Final = 4
+MANUAL: Final = "(docs/runs.md#large-models)"
+
+
+def count_measurable(cost: FrozenCost, spec: TaskSpec) -> int:
+    """Return the largest test set, and validation set, for which the default functions have time in a run and in a comparison."""
+    passes, parts = int(limits.MAX_BATCH_SECONDS / cost.seconds), 1
+    left = passes
+    if spec.kind == "detection":
+        left, parts = passes - limits.MEASURED_TRAINING_IMAGES, 2
+    in_run = max(min(left, _count_cached(spec, FunctionMemory().server_mb)), left // UNCACHED_PASSES)
+    return max(limits.MIN_COUNTED_ANSWERS, min(in_run // parts, passes // (parts + 1)))
+
+
+def count_largest_client(run_input: RunInput, index: DataIndex) -> int:
+    """Return the examples of the largest client that a function trains. A private run gets the mean, which shows no single client."""
+    named = {client for cohort in run_input.cohorts or () for client in cohort}
+    sizes = [one.num_examples for one in index.clients if run_input.functions and (not named or one.client in named)]
+    return ceil(fmean(sizes)) if sizes and run_input.privacy is not None else max(sizes, default=0)
+
+
+def check_run_time(
+    memory: FunctionMemory,
+    run_input: RunInput,
+    spec: TaskSpec,
+    client: ClientSettings,
+    index: DataIndex,
+    cost: FrozenCost,
+) -> None:
+    """Check that functions can train a round's clients, measure its model, and compare the result with the live version.
+
+    Raises:
+        InvalidRunInput: they cannot; the message names what changes this.
+    """
+    if run_input.functions and not run_input.is_evaluation:
+        _check_clients(memory.client_mb, run_input, spec, client, index, cost)
+    if run_input.promote:
+        check_comparison_time(index, cost, memory_mb=memory.server_mb)
+    if run_input.is_evaluation and run_input.devices:
+        return
+
+    def estimate(megabytes: int) -> float:
+        return _estimate_seconds(cost, _count_measured(run_input, spec, index, megabytes), megabytes)
+
+    if (seconds := estimate(memory.server_mb)) > limits.MAX_BATCH_SECONDS:
+        fewer = "evaluation_clients" if run_input.evaluation_clients else "test examples"
+        larger = _suggest_memory("server_memory_size", estimate, limits.MAX_BATCH_SECONDS)
+        raise InvalidRunInput(
+            f"{_describe(index, cost)}, so measuring a model needs about {seconds:,.0f} s, and a function has "
+            f"{limits.MAX_BATCH_SECONDS}: use fewer {fewer} or a smaller model{larger} {MANUAL}"
+        )
+
+
+def check_comparison_time(
+    index: DataIndex, cost: FrozenCost, *, further: int = 0, memory_mb: int = limits.LAMBDA_VCPU_MB
+) -> None:
+    """Check that one thread can run two versions on the test set, and one of them on `further` examples.
+
+    Raises:
+        InvalidRunInput: it cannot; the message names what changes this.
+    """
+    seconds = _estimate_seconds(cost, 2 * index.test_examples + further, min(memory_mb, limits.LAMBDA_VCPU_MB))
+    if seconds <= limits.MAX_BATCH_SECONDS:
+        return
+    remedy = f"fewer test examples; `{import_command(index.task, index.source)}` draws as many from files as fit"
+    if memory_mb < limits.LAMBDA_VCPU_MB:
+        remedy = f"deploy with -c server_memory_size={limits.LAMBDA_VCPU_MB}"
+    raise InvalidRunInput(
+        f"{_describe(index, cost)}, so comparing two versions on {index.test_examples:,} test examples needs about {seconds:,.0f} s, "
+        f"and a function has {limits.MAX_BATCH_SECONDS}: use a smaller model, or {remedy} {MANUAL}"
+    )
+
+
+def _check_clients(
+    megabytes: int, run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex, cost: FrozenCost
+) -> None:
+    """Refuse a round whose largest client exceeds an invocation, or whose clients together exceed its deadline."""
+    largest = _count_encoded(count_largest_client(run_input, index), spec, client)
+    usual = min(largest, fmean(_count_encoded(one.num_examples, spec, client) for one in index.clients))
+    busiest = max(largest, usual * ceil(run_input.functions / run_input.max_concurrency))
+    one, deadline = _estimate_seconds(cost, largest, megabytes), run_input.round_timeout_seconds
+    seconds, remedy = _estimate_seconds(cost, busiest, megabytes), "train on fewer examples (--steps, --batch-size)"
+    if spec.learner is not None:
+        remedy = "spread the examples over more clients"
+    if one > limits.MAX_BATCH_SECONDS:
+        fault, work = f"one client needs about {one:,.0f} s, and a function has {limits.MAX_BATCH_SECONDS}", largest
+        deadline = min(deadline, limits.MAX_BATCH_SECONDS)
+    elif seconds > deadline:
+        fault, work = f"a round needs about {seconds:,.0f} s, and round_timeout_seconds is {deadline:,}", busiest
+        if (longer := 60 * ceil(seconds / 60)) <= limits.MAX_ROUND_TIMEOUT_SECONDS:
+            remedy = f"set it to {longer}, or {remedy}"
+    else:
+        return
+    larger = _suggest_memory("client_memory_size", partial(_estimate_seconds, cost, work), deadline)
+    raise InvalidRunInput(f"{_describe(index, cost)}, so {fault}: {remedy}{larger} {MANUAL}")
+
+
+def _count_encoded(examples: int, spec: TaskSpec, client: ClientSettings) -> float:
+    """Return how often at most a client with this many examples runs the frozen layers in a round."""
+    if spec.learner is not None or client.full_batch:
+        return examples
+    trained: float = client.epochs * examples
+    if client.steps is not None:
+        private = client.example_privacy
+        trained = client.steps * (
+            min(client.batch_size, examples) if private is None else private.sampling_rate * examples
+        )
+    if client.views:
+        return trained
+    distinct = 2 * examples if client.mirror else examples
+    cached = min(distinct, _count_cached(spec, limits.LAMBDA_MIN_DISK_MB))
+    return min(trained, cached + trained * (1 - cached / distinct))
+
+
+def _count_measured(run_input: RunInput, spec: TaskSpec, index: DataIndex, megabytes: int) -> float:
+    """Return how often EvaluateModel runs the frozen layers after the last round. Its disk is as large as its memory."""
+    if run_input.is_evaluation:
+        return index.test_examples
+    common, clients = index.test_examples + index.validation_examples, run_input.evaluation_clients
+    if run_input.privacy is not None and not has_public_test(index):
+        common, clients = 0, min(len(index.client_tests), limits.MAX_EVALUATION_CLIENTS)
+    own = clients * fmean([one.num_examples for one in index.client_tests] or [0])
+    if common > _count_cached(spec, megabytes):
+        common *= UNCACHED_PASSES
+    has_sample = spec.kind == "detection" and run_input.functions and run_input.privacy is None
+    training = sum(one.num_examples for one in index.clients) if has_sample else 0
+    return common + own + min(training, limits.MEASURED_TRAINING_IMAGES)
+
+
+def _count_cached(spec: TaskSpec, disk_mb: int) -> int:
+    """Return of how many examples a function with such a disk keeps the features."""
+    room = limits.FEATURES_DISK_SHARE * max(disk_mb, limits.LAMBDA_MIN_DISK_MB) * limits.MIB
+    return int(min(room, limits.STORED_FEATURES_BYTES) // spec.feature_bytes)
+
+
+def _estimate_seconds(cost: FrozenCost, passes: float, megabytes: int) -> float:
+    """Return a function's time for these passes. Its processor time grows with its memory, and each interpreter uses one vCPU."""
+    interpreters = max(1, megabytes * limits.MIB // 2 // max(1, cost.memory_bytes))
+    return passes * cost.seconds / min(megabytes / limits.LAMBDA_VCPU_MB, interpreters)
+
+
+def _suggest_memory(setting: str, estimate: Callable[[int], float], seconds: int) -> str:
+    """Suggest the smallest usual memory size that finishes within `seconds`. Return an empty string if no size does."""
+    whole = range(limits.LAMBDA_VCPU_MB, limits.LAMBDA_MEMORY_MB, limits.LAMBDA_VCPU_MB)
+    sizes = sorted([*whole, limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB, limits.LAMBDA_MEMORY_MB])
+    return next((f", or deploy with -c {setting}={size}" for size in sizes if estimate(size) <= seconds), "")
+
+
+def _describe(index: DataIndex, cost: FrozenCost) -> str:
+    return (
+        f"the frozen layers of task {index.task!r} take about {cost.seconds:.2g} s for an example on one vCPU of Lambda"
+    )

@@ -1,0 +1,53 @@
+"""The state that a client keeps between rounds, in the bucket or folder that only it can read (docs/adr/0033).
+
+A state is stored under its round and the SHA-256 of the update that was made with it. The service names the last update that has counted,
+so a client never continues from an attempt that was repeated, late or refused.
+"""
+
+from dataclasses import dataclass
+
+import safetensors.numpy
+from safetensors import SafetensorError
+
+from edgetrain import keys
+from edgetrain.common.pieces import Body, digest_of
+from edgetrain.contracts import CountedUpdate
+from edgetrain.errors import ClientStateMissing, ObjectNotFound
+from edgetrain.federated.strategies.client import ClientState
+from edgetrain.storage.base import ObjectStore
+
+
+@dataclass(frozen=True)
+class ClientStates:
+    """The states of one client in one run."""
+
+    store: ObjectStore
+    client: str
+    run_id: str
+
+    def read(self, last: CountedUpdate | None) -> ClientState:
+        """Return the state after the update `last`; an empty one if none has counted yet.
+
+        Raises:
+            ClientStateMissing: it was deleted, or is damaged.
+        """
+        if last is None:
+            return {}
+        try:
+            return dict(sorted(safetensors.numpy.load(self.store.get(self._key(last))).items()))
+        except (ObjectNotFound, SafetensorError) as error:
+            how = "is not stored" if isinstance(error, ObjectNotFound) else "is damaged"
+            raise ClientStateMissing(
+                f"the state of {self.client} after round {last.round} of run {self.run_id} {how}"
+            ) from error
+
+    def keep(self, round_number: int, update: Body, state: ClientState, last: CountedUpdate | None) -> None:
+        """Store the state that goes with an update, before that leaves. Of earlier rounds, only the state after `last` stays."""
+        made = CountedUpdate(round=round_number, sha256=digest_of(update).hex())
+        self.store.put_once(self._key(made), safetensors.numpy.save(state))
+        prefix, needed = keys.client_states(self.client, self.run_id), None if last is None else self._key(last)
+        first = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")
+        self.store.delete([one for one in self.store.versions(prefix) if one.key < first and one.key != needed])
+
+    def _key(self, update: CountedUpdate) -> str:
+        return keys.client_state(self.client, self.run_id, update.round, update.sha256)

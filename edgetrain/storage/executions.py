@@ -1,0 +1,131 @@
+"""Executions of the state machine, behind a small interface."""
+
+import math
+import secrets
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+
+from botocore.exceptions import ClientError
+
+from edgetrain.contracts.executions import Status
+from edgetrain.storage.failures import code_of, translated
+
+if TYPE_CHECKING:
+    from mypy_boto3_stepfunctions import SFNClient
+
+#: Step Functions is eventually consistent: it may not know an execution that started less than this many seconds ago.
+UNSEEN_SECONDS: Final = 60
+#: Number of characters of the task's name in a generated run id, which has at most 64.
+TASK_CHARACTERS: Final = 32
+
+
+@dataclass(frozen=True)
+class Execution:
+    """The state of an execution. `error` and `cause` explain a failure; `input` is JSON; times are UTC, ISO 8601."""
+
+    arn: str
+    status: Status
+    error: str | None = None
+    cause: str | None = None
+    input: str | None = None
+    started_at: str = ""
+    stopped_at: str | None = None
+
+
+class Executions(Protocol):
+    """The calls to Step Functions that clients make. Every method raises `TransientError` if a retry may succeed."""
+
+    def start(self, name: str, document: str) -> str | None:
+        """Start an execution with this input (JSON), or find the running one with this name and input; return its ARN.
+
+        None: the name belongs to an execution that has ended, or that runs with another input.
+        """
+        ...
+
+    def named(self, name: str) -> Execution | None:
+        """Return the execution with this name, as `describe` does."""
+        ...
+
+    def describe(self, arn: str) -> Execution | None:
+        """Return the state of an execution, or None if it is no longer known."""
+        ...
+
+    def stop(self, arn: str, cause: str) -> None:
+        """Abort an execution; one that has ended stays as it is."""
+        ...
+
+
+def fresh_run_id(task: str, now: datetime) -> str:
+    """Generate an id for a run that has none. It is also the name of the run's first execution."""
+    return f"{task[:TASK_CHARACTERS]}-{now:%Y%m%d-%H%M%S}-{secrets.token_hex(4)}"
+
+
+class StepFunctionsExecutions:
+    """Executions of one state machine."""
+
+    def __init__(
+        self, client: "SFNClient", state_machine_arn: str, *, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._client, self._state_machine, self._clock = client, state_machine_arn, clock
+        #: Executions started by this object that Step Functions has not shown yet, by ARN, with their start times.
+        self._unseen: dict[str, tuple[float, Execution]] = {}
+
+    def start(self, name: str, document: str) -> str | None:
+        """See `Executions`."""
+        try:
+            with translated(f"execution {name}"):
+                reply = self._client.start_execution(stateMachineArn=self._state_machine, name=name, input=document)
+        except ClientError as error:
+            if code_of(error) == "ExecutionAlreadyExists":
+                return None
+            raise
+        arn, now = reply["executionArn"], self._clock()
+        started = Execution(arn, "RUNNING", input=document, started_at=_utc(reply["startDate"]))
+        young = {execution: entry for execution, entry in self._unseen.items() if now - entry[0] < UNSEEN_SECONDS}
+        self._unseen = {**young, arn: (now, started)}
+        return arn
+
+    def named(self, name: str) -> Execution | None:
+        """See `Executions`."""
+        return self.describe(f"{self._state_machine.replace(':stateMachine:', ':execution:', 1)}:{name}")
+
+    def describe(self, arn: str) -> Execution | None:
+        """See `Executions`. AWS deletes an execution 90 days after its end."""
+        try:
+            with translated(f"execution {arn}"):
+                reply: dict[str, Any] = dict(self._client.describe_execution(executionArn=arn))
+        except ClientError as error:
+            if code_of(error) == "ExecutionDoesNotExist":
+                at, started = self._unseen.get(arn, (-math.inf, None))
+                return started if self._clock() - at < UNSEEN_SECONDS else None
+            raise
+        self._unseen.pop(arn, None)
+        return Execution(
+            arn,
+            cast("Status", reply["status"]),
+            reply.get("error"),
+            reply.get("cause"),
+            reply.get("input"),
+            _utc(reply["startDate"]),
+            _utc(reply["stopDate"]) if "stopDate" in reply else None,
+        )
+
+    def list_running(self) -> list[Execution]:
+        """Return the executions in progress."""
+        with translated(f"executions of {self._state_machine}"):
+            paginator = self._client.get_paginator("list_executions")
+            pages = paginator.paginate(stateMachineArn=self._state_machine, statusFilter="RUNNING")
+            arns = [one["executionArn"] for page in pages for one in page["executions"]]
+        return [*filter(None, map(self.describe, arns))]
+
+    def stop(self, arn: str, cause: str) -> None:
+        """See `Executions`."""
+        with translated(f"execution {arn}"):
+            self._client.stop_execution(executionArn=arn, error="RunStopped", cause=cause)
+
+
+def _utc(moment: datetime) -> str:
+    return moment.astimezone(UTC).isoformat(timespec="milliseconds")

@@ -1,0 +1,271 @@
+"""A bucket as a folder, for simulated runs, sites on servers, and devices. Objects are files; write-once objects are never replaced."""
+
+import hashlib
+import io
+import os
+import secrets
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.pieces import Body, buffers_of, pieces_of, sha256_of_file
+from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.federated.headers import ByteSource
+from edgetrain.storage.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
+
+#: The only version: a folder keeps no earlier ones.
+VERSION: Final = "1"
+RECORD: Final = ".json"
+
+
+class FolderStore:
+    """`ObjectStore` in a folder."""
+
+    ahead: Final = 0
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        #: Paths are joined as text where each round passes: `Path` takes longer than reading a record.
+        self._prefix = f"{folder}/"
+        self._digests: dict[str, str] = {}
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def get(self, key: str, *, version_id: str | None = None) -> bytes:
+        """See `ObjectStore`."""
+        try:
+            with io.FileIO(self._prefix + key) as file:
+                return file.readall()
+        except FileNotFoundError as error:
+            raise ObjectNotFound(f"{self._folder / key} does not exist") from error
+
+    def pieces(self, key: str) -> Iterator[bytes]:
+        """See `ObjectStore`."""
+        try:
+            yield from pieces_of(self._folder / key)
+        except FileNotFoundError as error:
+            raise ObjectNotFound(f"{self._folder / key} does not exist") from error
+
+    def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
+        """See `ObjectStore`."""
+        try:
+            size = os.stat(self._prefix + key).st_size  # noqa: PTH116
+            if key not in self._digests:
+                self._digests[key] = sha256_of_file(self._folder / key)
+        except FileNotFoundError:
+            return None
+        return StoredObject(key, VERSION, self._digests[key], size)
+
+    def know(self, key: str, sha256: str) -> None:
+        """Record the SHA-256 of a stored object, as a bucket stores it with the object."""
+        self._digests[key] = sha256
+
+    def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
+        """See `ObjectStore`."""
+        return FileSource(self._prefix + key, size)
+
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
+        """See `ObjectStore`."""
+        writer = self.writer(key)
+        for buffer in buffers_of(body):
+            writer.write(buffer)
+        return writer.store()
+
+    def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:
+        """See `ObjectStore`."""
+        writer = self.writer(key)
+        writer.write(body)
+        self._digests.pop(key, None)
+        return writer.overwrite()
+
+    def writer(self, key: str) -> "FileWriter":
+        """See `ObjectStore`."""
+        path = self._prefix + key
+        folder = path.rpartition("/")[0]
+        if not os.path.isdir(folder):  # noqa: PTH112
+            Path(folder).mkdir(parents=True, exist_ok=True)
+        return FileWriter(self._open_new(key, f"{folder}/.{secrets.token_hex(8)}"), path, key, self.know)
+
+    def keys(self, prefix: str) -> Iterator[str]:
+        """See `ObjectStore`."""
+        top = self._folder / prefix.rpartition("/")[0]
+        names = (path.relative_to(self._folder).as_posix() for path in top.rglob("*") if path.is_file())
+        return iter(sorted(key for key in names if key.startswith(prefix)))
+
+    def listing(self, prefix: str) -> Iterator[ListedObject]:
+        """See `ObjectStore`."""
+        found = filter(None, map(self.find, self.keys(prefix)))
+        return (ListedObject(stored.key, stored.sha256, stored.size) for stored in found)
+
+    def versions(self, prefix: str) -> Iterator[StoredVersion]:
+        """See `ObjectStore`."""
+        found = ((key, (self._folder / key).stat()) for key in self.keys(prefix))
+        return (StoredVersion(key, VERSION, file.st_mtime, True, file.st_size) for key, file in found)
+
+    def delete(self, versions: Sequence[StoredVersion]) -> None:
+        """See `ObjectStore`."""
+        for version in versions:
+            (self._folder / version.key).unlink(missing_ok=True)
+            self._digests.pop(version.key, None)
+
+    def forget(self, prefix: str) -> None:
+        """Delete all objects below a prefix that ends with a slash."""
+        shutil.rmtree(self._folder / prefix, ignore_errors=True)
+        self._digests = {key: digest for key, digest in self._digests.items() if not key.startswith(prefix)}
+
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        """Open a file at `path` that will become the object `key`. Only its owner may read it."""
+        return io.FileIO(path, "x", opener=lambda name, flags: os.open(name, flags, 0o600))
+
+
+class DurableFolder(FolderStore):
+    """A folder whose write-once objects survive a power failure, and in which a full disk leaves no unfinished file."""
+
+    def writer(self, key: str) -> "FileWriter":
+        """See `ObjectStore`."""
+        writer = super().writer(key)
+        writer.is_durable = True
+        return writer
+
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
+        """See `ObjectStore`."""
+        writer = self.writer(key)
+        try:
+            for buffer in buffers_of(body):
+                writer.write(buffer)
+            writer.sync()
+        except OSError:
+            writer.abort()
+            raise
+        written = writer.store()
+        for folder in Path(key).parents:
+            handle = os.open(self._folder / folder, os.O_RDONLY)
+            try:
+                os.fsync(handle)
+            finally:
+                os.close(handle)
+        return written
+
+
+class PrivateFolder(FolderStore, PrivateStore):
+    """A temporary folder that only this program and its processes use.
+
+    It can reuse files: overwriting one takes a third of the time of creating another and deleting the first.
+    """
+
+    def recycle(self, prefix: str) -> None:
+        """Delete as `forget` does, but keep the files, except records, for objects in later folders of the same name."""
+        spares = self._spares_for(prefix)
+        Path(spares).mkdir(parents=True, exist_ok=True)
+        with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:
+            for entry in entries:
+                if not entry.name.endswith(RECORD):
+                    os.rename(entry.path, f"{spares}/{entry.inode()}")  # noqa: PTH104
+        self.forget(prefix)
+
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        if not key.endswith(RECORD) and os.path.isdir(self._spares_for(key)):  # noqa: PTH112
+            with suppress(FileNotFoundError), os.scandir(self._spares_for(key)) as spares:
+                for spare in spares:
+                    with suppress(FileNotFoundError):  # another process has taken it
+                        os.rename(spare.path, path)  # noqa: PTH104
+                        return io.FileIO(path, "r+")
+        return super()._open_new(key, path)
+
+    def _spares_for(self, key: str) -> str:
+        """Return the folder with spare files for a key. It is outside this store's folder, so they are not objects."""
+        return f"{self._folder}.spare/{key.rpartition('/')[0].rpartition('/')[2]}"
+
+
+class FileSource:
+    """A file that is read by ranges."""
+
+    def __init__(self, path: str, size: int) -> None:
+        self.size = size
+        self._file = io.FileIO(path)
+
+    def read_into(self, offset: int, buffer: memoryview) -> None:
+        """Fill `buffer` from byte `offset`.
+
+        Raises:
+            DataInvalid: the file has become shorter.
+        """
+        if os.preadv(self._file.fileno(), [buffer], offset) != len(buffer):
+            raise DataInvalid(f"{self._file.name} ends before byte {offset + len(buffer)}")
+
+
+class FileWriter:
+    """`ObjectWriter` for a file, which gets its name once it is complete."""
+
+    #: Whether `finish` waits for the disk.
+    is_durable = False
+
+    def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
+        """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
+        self._path, self._key, self._know = path, key, know
+        self._file, self._fresh, self._digest = fresh, str(fresh.name), hashlib.sha256()
+
+    def write(self, piece: bytes | bytearray | memoryview) -> None:
+        """See `ObjectWriter`."""
+        self._digest.update(piece)
+        rest = memoryview(piece).cast("B")
+        try:
+            while rest:  # the system may write only a part, and reports the reason at the next attempt
+                rest = rest[self._file.write(rest) :]
+        except OSError as error:
+            raise OSError(error.errno, f"cannot be written: {error.strerror}", self._path) from error
+
+    def sync(self) -> None:
+        """Wait until the written bytes are on the disk."""
+        os.fsync(self._file.fileno())
+
+    def restart(self) -> None:
+        """See `ObjectWriter`."""
+        self._file.seek(0)
+        self._file.truncate()
+        self._digest = hashlib.sha256()
+
+    def finish(self) -> Written:
+        """See `ObjectWriter`."""
+        if self.is_durable:
+            self.sync()
+        written = self.store()
+        if written.stored.sha256 != self._digest.hexdigest():
+            raise DataInvalid(f"{self._path} has different content")
+        return written
+
+    def store(self) -> Written:
+        """Give the file its name, unless another file has it: then return that one."""
+        size = self._close()
+        try:
+            os.link(self._fresh, self._path)
+        except FileExistsError:
+            winner = FolderStore(Path(self._path).parent).find(Path(self._path).name)
+            assert winner is not None, "the file existed a moment ago"  # noqa: S101
+            return Written(replace(winner, key=self._key), created=False)
+        finally:
+            os.unlink(self._fresh)  # noqa: PTH108
+        stored = StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
+        self._know(stored.key, stored.sha256)
+        return Written(stored, created=True)
+
+    def overwrite(self) -> StoredObject:
+        """Give the file its name, in place of any file that has it."""
+        size = self._close()
+        Path(self._fresh).replace(self._path)
+        return StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
+
+    def abort(self) -> None:
+        """See `ObjectWriter`."""
+        self._file.close()
+        with suppress(FileNotFoundError):
+            os.unlink(self._fresh)  # noqa: PTH108
+
+    def _close(self) -> int:
+        with self._file:
+            size = self._file.tell()
+            if os.fstat(self._file.fileno()).st_size > size:  # a reused file
+                self._file.truncate()
+        return size

@@ -1,0 +1,73 @@
+"""A file that arrives in parts. Each part is an object named by its offset, so any later process can continue the transfer."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Protocol
+
+from edgetrain.storage.base import ListedObject, StoredVersion
+
+
+class PartsStore(Protocol):
+    """The methods of `ObjectStore` that parts need."""
+
+    @property
+    def ahead(self) -> int: ...
+
+    def get(self, key: str) -> bytes: ...
+
+    def listing(self, prefix: str) -> Iterator[ListedObject]: ...
+
+    def versions(self, prefix: str) -> Iterator[StoredVersion]: ...
+
+    def delete(self, versions: Sequence[StoredVersion]) -> None: ...
+
+
+def part_key(prefix: str, offset: int) -> str:
+    """Return the key of the part that begins at this byte."""
+    return f"{prefix}{offset:012d}"
+
+
+def delete_parts(store: PartsStore, prefix: str) -> None:
+    """Delete all parts below a prefix."""
+    store.delete(list(store.versions(prefix)))
+
+
+class StoredParts:
+    """The parts below a prefix that follow each other without a gap from the file's first byte, as they are now."""
+
+    def __init__(self, store: PartsStore, prefix: str) -> None:
+        self._store, self._prefix, self._starts = store, prefix, [0]
+        sizes = {found.key: found.size for found in store.listing(prefix)}
+        while size := sizes.get(part_key(prefix, self._starts[-1])):
+            self._starts.append(self._starts[-1] + size)
+        #: The current part and the next few, by their numbers.
+        self._reads: dict[int, Future[bytes]] = {}
+
+    def __len__(self) -> int:
+        return self._starts[-1]
+
+    def __iter__(self) -> Iterator[bytes]:
+        return map(self._read, range(len(self._starts) - 1))
+
+    def part(self, offset: int, size: int) -> bytes:
+        """Return `size` bytes from `offset` on, or fewer at the end. Raises `ObjectNotFound` if the parts were deleted meanwhile."""
+        found, end = [], min(offset + size, len(self))
+        while offset < end:
+            number = bisect_right(self._starts, offset) - 1
+            start = self._starts[number]
+            found.append(self._read(number)[offset - start : end - start])
+            offset = self._starts[number + 1]
+        return b"".join(found)
+
+    def _read(self, number: int) -> bytes:
+        """Return a part, and begin to read the following ones."""
+        if number not in self._reads or number - 1 in self._reads:
+            wanted = range(number, min(number + 1 + self._store.ahead, len(self._starts) - 1))
+            pool = ThreadPoolExecutor(len(wanted))
+            self._reads = {
+                one: self._reads.get(one) or pool.submit(self._store.get, part_key(self._prefix, self._starts[one]))
+                for one in wanted
+            }
+            pool.shutdown(wait=False)
+        return self._reads[number].result()

@@ -1,0 +1,249 @@
+"""Rows of the state table by partition and sort key. Each is a contract, stored as JSON in one attribute, so that floats stay floats.
+
+`TableRows` implements reading, conditional writes, and compare and swap for runs, receipts, tickets, devices and feedback. Keys are built
+in `edgetrain.keys`.
+"""
+
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from botocore.exceptions import ClientError
+
+from edgetrain.contracts import Contract
+from edgetrain.errors import TransientError
+from edgetrain.storage.failures import code_of, translated
+
+if TYPE_CHECKING:
+    from mypy_boto3_dynamodb import DynamoDBClient
+
+Row = TypeVar("Row", bound=Contract)
+#: The attribute with the row's JSON.
+BODY: Final = "body"
+#: DynamoDB deletes a row some time after this moment (seconds since 1970; the table's time to live).
+EXPIRES: Final = "expires_at"
+ABSENT: Final = "attribute_not_exists(PK)"
+#: How often a change is attempted before it fails because of conflicts.
+CHANGES: Final = 10
+#: BatchGetItem: keys per request, concurrent requests, and attempts to read keys that DynamoDB left unprocessed.
+BATCH_KEYS: Final = 100
+BATCHES_AT_ONCE: Final = 8
+BATCH_TRIES: Final = 8
+BATCH_WAIT_SECONDS: Final = 0.05
+#: Concurrent conditional writes. DynamoDB has no batch of them.
+WRITES_AT_ONCE: Final = 16
+
+
+class TableRows:
+    """One table. Reads are strongly consistent. Each method raises `TransientError` if a retry may succeed."""
+
+    def __init__(self, client: "DynamoDBClient", table: str, *, sleep: Callable[[float], None] = time.sleep) -> None:
+        self._client, self._table, self._sleep = client, table, sleep
+
+    # --- rows
+
+    def get(self, partition: str, sort: str, kind: type[Row]) -> Row | None:
+        """Return a row, or None."""
+        item = self.item(partition, sort)
+        return None if item is None or BODY not in item else _read(item, kind)
+
+    def get_many(self, wanted: Sequence[tuple[str, str]], kind: type[Row]) -> list[Row]:
+        """Return the rows with these partitions and sort keys, in order. Keys must be unique; missing rows are left out."""
+        keys = [row_key(*key) for key in wanted]
+        pages = [keys[start : start + BATCH_KEYS] for start in range(0, len(keys), BATCH_KEYS)]
+        with ThreadPoolExecutor(BATCHES_AT_ONCE) as pool:
+            items = [item for page in pool.map(self._get_page, pages) for item in page]
+        by_key = {(item["PK"]["S"], item["SK"]["S"]): item for item in items if BODY in item}
+        return [_read(by_key[key], kind) for key in wanted if key in by_key]
+
+    def all(self, partition: str, kind: type[Row], prefix: str = "", *, after: str = "") -> Iterator[Row]:
+        """Return the rows of a partition in order: those whose sort keys begin with `prefix`, or else those that follow `after`."""
+        return (_read(item, kind) for item in self.items(partition, prefix, after=after))
+
+    def by_key(self, partition: str, kind: type[Row]) -> Iterator[tuple[str, Row]]:
+        """Return all rows of a partition with their sort keys."""
+        return ((item["SK"]["S"], _read(item, kind)) for item in self.items(partition))
+
+    def page(
+        self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
+    ) -> tuple[list[Row], str | None]:
+        """Return at most `limit` rows whose sort keys begin with `prefix`, in one request, and the `after` of the next page, if any.
+
+        `after` is a sort key with the same prefix.
+        """
+        start: Any = {} if after is None else {"ExclusiveStartKey": row_key(partition, after)}
+        with translated(f"state table rows {partition}"):
+            reply: Any = self._client.query(**self._query(partition, prefix), Limit=limit + 1, **start)
+        items = reply["Items"][:limit]
+        has_more = len(reply["Items"]) > limit or "LastEvaluatedKey" in reply
+        return [_read(item, kind) for item in items], items[-1]["SK"]["S"] if has_more and items else None
+
+    def put(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> None:
+        """Write a row and replace an existing one."""
+        self.write(partition, sort, row, _expiring(expires_at))
+
+    def add(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
+        """Write a row unless there is one; return whether it was written."""
+        return self.write(partition, sort, row, _expiring(expires_at), ConditionExpression=ABSENT)
+
+    def block(self, wanted: Sequence[tuple[str, str]]) -> None:
+        """Write an item without a row under each of these keys that is free. `add` then fails, and `get` and `get_many` find nothing."""
+        with ThreadPoolExecutor(WRITES_AT_ONCE) as pool:
+            list(pool.map(lambda key: self.put_item(row_key(*key), ConditionExpression=ABSENT), wanted))
+
+    def claim(self, partition: str, sort: str, row: Contract, *, expires_at: float | None = None) -> bool:
+        """Write a row unless there is another one; return whether the stored row is this one. The row's body must be unique.
+
+        If the answer to a write is lost, boto3 repeats it, and `add` would mistake its own row for another's.
+        """
+        condition = {
+            "ConditionExpression": f"{ABSENT} OR #body = :body",
+            "ExpressionAttributeNames": {"#body": BODY},
+            "ExpressionAttributeValues": {":body": {"S": row.model_dump_json()}},
+        }
+        return self.write(partition, sort, row, _expiring(expires_at), **condition)
+
+    def write(
+        self,
+        partition: str,
+        sort: str,
+        row: Contract,
+        beside: Mapping[str, Any] = MappingProxyType({}),
+        **condition: Any,
+    ) -> bool:
+        """Write a row with additional attributes `beside`; return whether DynamoDB's `condition` was met."""
+        return self.put_item({**row_item(partition, sort, row), **beside}, **condition)
+
+    def change(
+        self,
+        partition: str,
+        sort: str,
+        kind: type[Row],
+        change: Callable[[Row | None], Row],
+        known: Row | None = None,
+        until: Callable[[Row], float | None] | None = None,
+    ) -> Row:
+        """Replace a row by the result of `change`, without losing concurrent changes. Return the new row.
+
+        `change` receives None if there is no row. It may be called more than once, and may raise to leave the row unchanged. `known` is the
+        row as the caller has just read it, which saves a request. `until` returns a row's expiry, or None for never; without it the
+        row keeps the stored one.
+
+        Raises:
+            TransientError: every attempt conflicted with another change.
+        """
+        for attempt in range(CHANGES):
+            item = self.item(partition, sort) if known is None or attempt else row_item(partition, sort, known)
+            row = None if item is None else _read(item, kind)
+            changed = change(row)
+            expires_at = None if item is None or EXPIRES not in item else float(item[EXPIRES]["N"])
+            expires_at = expires_at if until is None else until(changed)
+            if changed == row or self.write(partition, sort, changed, _expiring(expires_at), **_unchanged(item)):
+                return changed
+        raise TransientError(f"{_name(partition, sort)} was changed by other processes {CHANGES} times")
+
+    def delete(self, partition: str, sort: str, *, known: Contract | None = None) -> None:
+        """Delete a row if it exists; with `known`, only if it still is that row."""
+        condition = {} if known is None else _unchanged(row_item(partition, sort, known))
+        key = row_key(partition, sort)
+        _held(_name(partition, sort), self._client.delete_item, TableName=self._table, Key=key, **condition)
+
+    # --- items in DynamoDB's format
+
+    def item(self, partition: str, sort: str) -> Any:
+        """Return a row with all its attributes, or None."""
+        with translated(_name(partition, sort)):
+            reply = self._client.get_item(TableName=self._table, Key=row_key(partition, sort), ConsistentRead=True)
+        return reply.get("Item")
+
+    def items(self, partition: str, prefix: str = "", *, after: str = "", is_consistent: bool = True) -> Iterator[Any]:
+        """Yield the items of the rows that `all` returns. Without `is_consistent`, they may be slightly out of date."""
+        query = self._query(partition, prefix, after) | {"ConsistentRead": is_consistent}
+        with translated(f"state table rows {partition}"):
+            for page in self._client.get_paginator("query").paginate(**query):
+                yield from page["Items"]
+
+    def put_item(self, item: Mapping[str, Any], **condition: Any) -> bool:
+        """Write an item; return whether the `condition` was met."""
+        name = _name(item["PK"]["S"], item["SK"]["S"])
+        return _held(name, self._client.put_item, TableName=self._table, Item=item, **condition)
+
+    def update_item(self, partition: str, sort: str, **request: Any) -> bool:
+        """Change an item in place, which allows concurrent changes; return whether the condition in `request` was met."""
+        key = row_key(partition, sort)
+        return _held(_name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request)
+
+    def _query(self, partition: str, prefix: str, after: str = "") -> dict[str, Any]:
+        condition, values = "PK = :pk", {":pk": {"S": partition}}
+        if prefix:
+            condition, values = f"{condition} AND begins_with(SK, :sk)", {**values, ":sk": {"S": prefix}}
+        elif after:
+            condition, values = f"{condition} AND SK > :after", {**values, ":after": {"S": after}}
+        return {
+            "TableName": self._table,
+            "KeyConditionExpression": condition,
+            "ExpressionAttributeValues": values,
+            "ConsistentRead": True,
+        }
+
+    def _get_page(self, wanted: Sequence[Mapping[str, Any]]) -> list[Any]:
+        """Send one BatchGetItem, and repeat it for keys that DynamoDB left unprocessed (throttling, or more than 16 MB in total)."""
+        items: list[Any] = []
+        for attempt in range(BATCH_TRIES):
+            if attempt:
+                self._sleep(BATCH_WAIT_SECONDS * 2**attempt)
+            request: Any = {self._table: {"Keys": wanted, "ConsistentRead": True}}
+            with translated(f"{len(wanted)} state table rows"):
+                reply: Any = self._client.batch_get_item(RequestItems=request)
+            items += reply["Responses"].get(self._table, [])
+            wanted = reply.get("UnprocessedKeys", {}).get(self._table, {}).get("Keys", [])
+            if not wanted:
+                return items
+        raise TransientError(f"DynamoDB left {len(wanted)} state table rows over in {BATCH_TRIES} tries")
+
+
+def row_key(partition: str, sort: str) -> dict[str, Any]:
+    """Return a row's key in DynamoDB's format."""
+    return {"PK": {"S": partition}, "SK": {"S": sort}}
+
+
+def row_item(partition: str, sort: str, row: Contract) -> dict[str, Any]:
+    """Return a row in DynamoDB's format."""
+    return {**row_key(partition, sort), BODY: {"S": row.model_dump_json()}}
+
+
+def _read(item: Any, kind: type[Row]) -> Row:
+    return kind.model_validate_json(item[BODY]["S"])
+
+
+def _name(partition: str, sort: str) -> str:
+    return f"state table row {partition}/{sort}"
+
+
+def _held(name: str, call: Callable[..., Any], **request: Any) -> bool:
+    """Send a conditional write; return whether its condition was met."""
+    try:
+        with translated(name):
+            call(**request)
+    except ClientError as error:
+        if code_of(error) != "ConditionalCheckFailedException":
+            raise
+        return False
+    return True
+
+
+def _expiring(at: float | None) -> dict[str, Any]:
+    return {} if at is None else {EXPIRES: {"N": str(int(at))}}
+
+
+def _unchanged(item: Any) -> dict[str, Any]:
+    """Return the condition that a row is unchanged since it was read, byte by byte."""
+    if item is None:
+        return {"ConditionExpression": ABSENT}
+    return {
+        "ConditionExpression": "#body = :standing",
+        "ExpressionAttributeNames": {"#body": BODY},
+        "ExpressionAttributeValues": {":standing": item[BODY]},
+    }

@@ -1,1 +1,0 @@
-"""Stores for objects and state table rows: S3 and DynamoDB, behind small interfaces."""

@@ -1,1 +1,0 @@
-"""Small helpers that know nothing of training: archives, caches, keys, locks, proxies, metrics."""

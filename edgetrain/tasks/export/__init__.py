@@ -1,0 +1,1 @@
+"""Export a trained model for Keras, TensorFlow and ONNX, or in int8."""

@@ -1,0 +1,77 @@
+"""Write TensorFlow's and Keras's formats with a backbone's weights in float16, which holds them exactly.
+
+The files still compute in float32. Those of earlier backbones stay as they were. Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+
+import keras
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.common.array_types import Array
+from edgetrain.tasks.keras_internals import layers_within
+from edgetrain.tasks.pretrained.kernel_grids import fits_half
+from edgetrain.tasks.pretrained.table import MARK, has_later_backbone
+
+
+def save_keras_model(model: Any, path: Path) -> None:
+    """Write a `.keras` file. Keras converts the weights back when it loads them."""
+
+    def save_halved(save: Callable[[Any], None], store: Any) -> None:
+        save(variables := dict[str, Any]())
+        for name, variable in variables.items():
+            store[name] = _halve(variable)
+
+    with ExitStack() as stack:
+        for layer in layers_within(model) if has_later_backbone(model) else ():
+            if hasattr(layer, MARK):
+                replacement = partial(save_halved, layer.save_own_variables)
+                stack.enter_context(patch.dict(vars(layer), save_own_variables=replacement))
+        model.save(path)
+
+
+def export_saved_model(model: Any, folder: Path) -> None:
+    """Write a SavedModel with Keras's endpoint `serve`."""
+    if not has_later_backbone(model):
+        model.export(folder, verbose=False)
+        return
+    stored = {id(one): tf.Variable(_halve(one), trainable=one.trainable) for one in model.variables}
+
+    def restore(variables: Sequence[Any]) -> list[Any]:
+        return [tf.cast(stored[id(one)].value(), one.dtype) for one in variables]
+
+    def serve(x: Any) -> Any:
+        trained, others = restore(model.trainable_variables), restore(model.non_trainable_variables)
+        return model.stateless_call(trained, others, x, training=False)[0]
+
+    archive, (example,) = keras.export.ExportArchive(), model.inputs
+    archive.add_endpoint("serve", serve, [tf.TensorSpec((None, *example.shape[1:]), example.dtype, example.name)])
+    archive.write_out(str(folder), verbose=False)
+
+
+def halve_frozen_graph(model: Any, body: bytes) -> bytes:
+    """Return a model's `frozen_inference_graph.pb`, with casts of float16 constants in place of its large ones."""
+    if not has_later_backbone(model):
+        return body
+    graph = tf.compat.v1.GraphDef.FromString(body)
+    for node in [node for node in graph.node if node.op == "Const"]:
+        if fits_half(values := tf.make_ndarray(node.attr["value"].tensor)):
+            half = graph.node.add(name=f"{node.name}/half", op="Const")
+            half.attr["value"].tensor.CopyFrom(tf.make_tensor_proto(values.astype(np.float16)))
+            node.op = "Cast"
+            node.input.insert(0, half.name)
+            node.attr.clear()
+            node.attr["SrcT"].type = half.attr["dtype"].type = tf.float16.as_datatype_enum
+            node.attr["DstT"].type = tf.float32.as_datatype_enum
+    return bytes(graph.SerializeToString(deterministic=True))
+
+
+def _halve(variable: Any) -> Array:
+    values = np.asarray(variable.numpy())
+    return values.astype(np.float16) if fits_half(values) else values

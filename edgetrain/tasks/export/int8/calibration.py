@@ -1,0 +1,68 @@
+"""Run a float network on images, and choose the range that each tensor's 256 levels cover."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.model_writer import ModelWriter
+from edgetrain.errors import ModelDiverged
+from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.tasks.export.int8.network import Network
+
+#: The logits' lowest level, a score of 0.001. Weaker cells are not objects, so no levels are spent on them.
+MIN_LOGIT: Final = -7.0
+#: The logits' range ends this far above the highest one seen: neighbours that both reach the end would both be centres.
+HEADROOM: Final = 1.0
+#: Boxes matter only in cells with a logit above this, a score of 0.05, and in each image's best cell.
+OBJECT_LOGIT: Final = -3.0
+
+
+@dataclass(frozen=True)
+class Observed:
+    """The range that a tensor's levels have to cover, and the mean of each of its channels."""
+
+    low: float
+    high: float
+    means: Array
+
+
+def observe(network: Network, images: Iterable[Array]) -> dict[int, Observed]:
+    """Return what all computed tensors of a rewritten network hold. Ranges include the extremes: in a detector, those are the objects.
+
+    Raises:
+        ModelDiverged: an output is not finite.
+    """
+    seen: dict[int, list[tuple[float, float, Array]]] = {}
+    logits, boxes = network.outputs
+    for tensors in _computed(network, images):
+        best = tensors[logits].max(axis=-1)
+        tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
+        for number, values in tensors.items():
+            cells = values.reshape(-1, values.shape[-1])
+            means = np.full(len(cells), 1 / len(cells), np.float32) @ cells  # much faster than `mean` along an axis
+            seen.setdefault(number, []).append((float(cells.min()), float(cells.max()), means))
+    observed = {}
+    for number, own in seen.items():
+        lows, highs, each = zip(*own, strict=True)
+        low, high = (MIN_LOGIT, max(highs) + HEADROOM) if number == logits else (min(lows), max(highs))
+        observed[number] = Observed(low, high, np.mean(each, axis=0))
+    return observed
+
+
+def _computed(network: Network, images: Iterable[Array]) -> Iterator[dict[int, Array]]:
+    """Yield all computed tensors for each image."""
+    writer = ModelWriter(str(network.input), network.shapes[network.input])
+    written = {network.input: writer.input}
+    for step in network.steps:
+        inputs = [written.get(number) or writer.stored(network.constants[number]) for number in step.inputs]
+        written[step.output] = writer.apply(step.code, inputs, network.shapes[step.output], step.options)
+    model = FrozenModel(writer.model({str(step.output): written[step.output] for step in network.steps}))
+    for image in images:
+        model.run(image, str(network.outputs[0]))
+        tensors = {network.input: image} | {int(name): model.read(name) for name in model.outputs}
+        if not all(np.isfinite(tensors[number]).all() for number in network.outputs):
+            raise ModelDiverged("the detector returned numbers that are not finite, so it cannot be calibrated")
+        yield tensors

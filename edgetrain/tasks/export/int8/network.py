@@ -1,0 +1,138 @@
+"""Read the network of a detector's `model.tflite` as a list of steps: from the image to the map, without the search for peaks."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import numpy as np
+from ai_edge_litert import schema_py_generated as schema
+from ai_edge_litert.interpreter import Interpreter, OpResolverType
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.model_writer import Operator
+from edgetrain.errors import UsageError
+from edgetrain.models.detection.centres import BOXES, LOGITS
+from edgetrain.tasks.compiler.half_precision import operator_of
+
+#: A maximum with a number this low changes nothing: `edgetrain.tasks.compiler.freezing` keeps weights apart with such operators.
+BELOW_ALL: Final = -1e29
+
+
+@dataclass
+class Step:
+    """An operator with the numbers of its tensors, and its options in LiteRT's schema."""
+
+    code: int
+    inputs: list[int]
+    output: int
+    options: Any = None
+
+    @property
+    def activation(self) -> int:
+        """Return the `ActivationFunctionType` that is fused into it; 0 if none is."""
+        return int(getattr(self.options, "fusedActivationFunction", 0))
+
+
+@dataclass
+class Network:
+    """Steps in the order of their computation, the `shapes` of all tensors, and the values of those that are `constants`."""
+
+    input: int
+    outputs: list[int]
+    shapes: list[tuple[int, ...]]
+    steps: list[Step] = field(default_factory=list)
+    constants: dict[int, Array] = field(default_factory=dict)
+    #: Whether the file searches the map for peaks.
+    only_peaks: bool = True
+
+    def tensor(self, shape: Iterable[int]) -> int:
+        """Add a tensor, and return its number."""
+        self.shapes.append(tuple(shape))
+        return len(self.shapes) - 1
+
+    def constant(self, values: Array) -> int:
+        """Add a constant, and return its number."""
+        number = self.tensor(values.shape)
+        self.constants[number] = values
+        return number
+
+    def source(self, tensor: int) -> Step | None:
+        """Return the step that computes a tensor."""
+        return next((step for step in self.steps if step.output == tensor), None)
+
+    def readers(self, tensor: int) -> list[Step]:
+        """Return the steps that take a tensor."""
+        return [step for step in self.steps if tensor in step.inputs]
+
+    def prune(self) -> None:
+        """Remove the steps on which no output depends."""
+        needed, kept = set(self.outputs), []
+        for step in reversed(self.steps):
+            if step.output in needed:
+                needed.update(step.inputs)
+                kept.append(step)
+        self.steps = kept[::-1]
+
+
+def read_network(file: bytes) -> Network:
+    """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release. Its only output is the map.
+
+    Whatever does not depend on the image becomes a constant, such as a kernel that is stored as float16.
+
+    Raises:
+        UsageError: it has attention.
+    """
+    model = schema.ModelT.InitFromPackedBuf(file, 0)
+    _refuse_attention(model)
+    graph, values = model.subgraphs[0], _run_once(file)
+    shapes = [() if tensor.shape is None else tuple(map(int, tensor.shape)) for tensor in graph.tensors]
+    network = Network(int(graph.inputs[0]), [], shapes)
+    constants, same = network.constants, dict[int, int]()
+    for number, tensor in enumerate(graph.tensors):
+        if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
+            constants[number] = np.zeros(shapes[number], np.int32)
+        elif model.buffers[tensor.buffer].data is not None:
+            constants[number] = values.get_tensor(number)
+    for operator in graph.operators:
+        code, outputs = operator_of(model, operator), [*map(int, operator.outputs)]
+        inputs = [same.get(number, number) for number in map(int, operator.inputs) if number >= 0]
+        varying = [number for number in inputs if number not in constants]
+        is_guard = code in (Operator.MAXIMUM, Operator.MINIMUM) and any(
+            number in constants and (constants[number] < BELOW_ALL).all() for number in inputs
+        )
+        if not varying or (is_guard and code == Operator.MINIMUM):
+            constants.update((number, values.get_tensor(number)) for number in outputs)
+        elif is_guard:
+            same[outputs[0]] = varying[0]
+        else:
+            network.steps += [Step(code, inputs, number, operator.builtinOptions) for number in outputs]
+    named = {graph.tensors[number].name.decode(): int(number) for number in graph.outputs}
+    sources = {step.output: step.inputs[0] for step in network.steps}
+    network.outputs = [sources[sources[named[BOXES]]]]  # the boxes are a reshaped slice of the map
+    network.only_peaks = sources[sources[named[LOGITS]]] not in network.outputs
+    network.prune()
+    return network
+
+
+def _refuse_attention(model: Any) -> None:
+    """Refuse a transformer before it is run: holding all its tensors would take gigabytes."""
+    codes = {operator_of(model, operator) for operator in model.subgraphs[0].operators}
+    if {Operator.SOFTMAX, Operator.BATCH_MATMUL} <= codes:
+        raise UsageError(
+            "the model cannot be converted to int8, because it has attention: download it without --format int8, or train a "
+            "convolutional one, such as --model mobilenet-large"
+        )
+
+
+def _run_once(file: bytes) -> Any:
+    """Return an interpreter that holds all tensors of the file, computed for a black image."""
+    interpreter = Interpreter(
+        model_content=file,
+        experimental_op_resolver_type=OpResolverType.BUILTIN_WITHOUT_DEFAULT_DELEGATES,
+        experimental_preserve_all_tensors=True,
+    )
+    interpreter.allocate_tensors()
+    (wanted,) = interpreter.get_input_details()
+    interpreter.set_tensor(wanted["index"], np.zeros(wanted["shape"], np.float32))
+    interpreter.invoke()
+    return interpreter

@@ -1,0 +1,128 @@
+"""Rewrite a network, without changing its results, into fewer steps and into operators that accelerators have."""
+
+from copy import copy
+from typing import Final
+
+import numpy as np
+from ai_edge_litert import schema_py_generated as schema
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.model_writer import Operator
+from edgetrain.models.detection.centres import BOX_NUMBERS
+from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
+from edgetrain.tasks.export.int8.network import Network, Step
+
+#: Axes of a map: batch, height, width, channels.
+MAP: Final = 4
+#: The steps of Keras's `UpSampling2D`, from the last to the first.
+UPSAMPLING: Final = (Operator.RESHAPE, Operator.TILE, Operator.RESHAPE, Operator.TILE, Operator.RESHAPE)
+
+
+def rewrite(network: Network) -> None:
+    """Rewrite a network whose output is the map. Afterwards its outputs are the logits and the boxes, each from its own convolution."""
+    for step in [*network.steps]:
+        if step.code == Operator.FULLY_CONNECTED:
+            _dense_as_convolution(network, step)
+        elif step.code in (Operator.MUL, Operator.ADD):
+            _fold_into_convolution(network, step)
+        elif step.code == Operator.RESHAPE:
+            _upsampling_as_resize(network, step)
+    _split_map(network)
+    network.prune()
+
+
+def channel_axis(step: Step) -> int:
+    """Return the axis of a convolution's kernel that has its output channels."""
+    return 0 if step.code == Operator.CONV_2D else MAP - 1
+
+
+def weights_of(network: Network, step: Step) -> tuple[Array, Array]:
+    """Return the kernel and the bias of a convolution."""
+    kernel, *bias = (network.constants[number] for number in step.inputs[1:])
+    return kernel, bias[0] if bias else np.zeros(kernel.shape[channel_axis(step)], np.float32)
+
+
+def _set_weights(network: Network, step: Step, kernel: Array, bias: Array) -> None:
+    """Give a convolution new constants: the converter shares equal ones between steps."""
+    step.inputs = [step.inputs[0], *(network.constant(values.astype(np.float32)) for values in (kernel, bias))]
+
+
+def _scale_channels(network: Network, step: Step, factors: Array) -> None:
+    """Multiply each output channel of a convolution, before its activation."""
+    kernel, bias = weights_of(network, step)
+    _set_weights(
+        network, step, kernel * (factors if channel_axis(step) else factors[:, None, None, None]), bias * factors
+    )
+
+
+def is_convolution(network: Network, step: Step) -> bool:
+    """Return whether a step is a convolution with constant weights."""
+    return step.code in CONVOLUTIONS and all(number in network.constants for number in step.inputs[1:])
+
+
+def _pointwise() -> schema.Conv2DOptionsT:
+    return schema.Conv2DOptionsT(padding=schema.Padding.VALID, strideH=1, strideW=1)
+
+
+def _dense_as_convolution(network: Network, step: Step) -> None:
+    kernel, options = network.constants.get(step.inputs[1]), _pointwise()
+    if kernel is not None and len(network.shapes[step.inputs[0]]) == len(network.shapes[step.output]) == MAP:
+        options.fusedActivationFunction = step.activation
+        step.code, step.options, step.inputs[1] = Operator.CONV_2D, options, network.constant(kernel[:, None, None])
+
+
+def _fold_into_convolution(network: Network, step: Step) -> None:
+    """Merge a gain or an offset for each channel, as of `Rescaling` and `BatchNormalization`, into the convolution before it."""
+    x, other = sorted(step.inputs, key=network.constants.__contains__)
+    before, values = network.source(x), network.constants.get(other)
+    if before is None or values is None or not is_convolution(network, before) or before.activation:
+        return
+    if len(network.readers(x)) > 1 or values.shape[:-1].count(1) != len(values.shape[:-1]):
+        return
+    if network.shapes[x] != network.shapes[step.output]:
+        return
+    kernel, bias = weights_of(network, before)
+    each = np.broadcast_to(values.ravel(), bias.shape)
+    if step.code == Operator.MUL:
+        _scale_channels(network, before, each)
+    else:
+        _set_weights(network, before, kernel, bias + each)
+    before.output, before.options.fusedActivationFunction = step.output, step.activation
+    network.steps.remove(step)
+
+
+def _upsampling_as_resize(network: Network, last: Step) -> None:
+    """Replace the repetition of rows and columns by a resize to the nearest neighbour."""
+    x, shapes = last.output, []
+    for code in UPSAMPLING:
+        step = network.source(x)
+        if step is None or step.code != code:
+            return
+        shapes.append(network.shapes[x])
+        x = step.inputs[0]
+    if len(network.shapes[x]) != MAP or len(shapes[0]) != MAP:
+        return
+    (_, height, width, channels), (_, rows, columns, _) = network.shapes[x], shapes[0]
+    if shapes[1:] == [
+        (1, rows, width, columns // width, channels),
+        (1, rows, width, 1, channels),
+        (1, height, rows // height, width, channels),
+        (1, height, 1, width, channels),
+    ]:
+        last.code, last.options = Operator.RESIZE_NEAREST_NEIGHBOR, schema.ResizeNearestNeighborOptionsT()
+        last.inputs = [x, network.constant(np.array([rows, columns], np.int32))]
+
+
+def _split_map(network: Network) -> None:
+    """Compute logits and boxes separately, so that each gets its own scale. A map that is not a convolution's result gets one."""
+    (whole,) = network.outputs
+    last, (*cells, channels) = network.source(whole), network.shapes[whole]
+    if last is None or last.code != Operator.CONV_2D or not is_convolution(network, last):
+        identity = network.constant(np.eye(channels, dtype=np.float32)[:, None, None])
+        last = Step(Operator.CONV_2D, [whole, identity], whole, _pointwise())
+    (kernel, bias), network.outputs = weights_of(network, last), []
+    for part in (slice(-BOX_NUMBERS), slice(-BOX_NUMBERS, None)):
+        step = Step(Operator.CONV_2D, last.inputs, network.tensor((*cells, len(bias[part]))), copy(last.options))
+        _set_weights(network, step, kernel[part], bias[part])
+        network.steps.append(step)
+        network.outputs.append(step.output)

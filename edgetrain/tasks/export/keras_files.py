@@ -1,0 +1,183 @@
+"""Export a published version for Keras, and compare exports with its `model.tflite`.
+
+Importing this module imports TensorFlow.
+"""
+
+import tempfile
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import keras
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.quiet import quiet
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ProgramInvalid, UsageError
+from edgetrain.models.detection.centres import BOXES, read_answer
+from edgetrain.models.runtime.frozen import answers_of
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compiler.checking import FLOOR, NUDGE, TIMES, TOLERANCE, TRIALS
+from edgetrain.tasks.compiler.differentiating.refusals import lacking
+from edgetrain.tasks.compiler.examples import random_examples
+from edgetrain.tasks.compiler.exporting import seeded
+from edgetrain.tasks.compiler.freezing import Frozen, freeze
+from edgetrain.tasks.compiler.half_precision import shrink_file
+from edgetrain.tasks.compiler.specs import INITIAL_SEED
+from edgetrain.tasks.compiler.variables import program_variables, weight_specs
+from edgetrain.tasks.copies import own_classes
+from edgetrain.tasks.export.half_exports import save_keras_model
+from edgetrain.tasks.files.stand_ins import real_task
+from edgetrain.tasks.models import adapt_to_examples, append_activation
+from edgetrain.tasks.tensorflow_internals import ConverterError
+from edgetrain.tasks.tuning import unfreeze
+
+Weights = Mapping[str, npt.NDArray[np.float32]]
+#: A comparison takes this many examples from 0 to 1, and as many from 0 to LARGE.
+EXAMPLES: Final = 2
+LARGE: Final = 100
+SEED: Final = 29
+SAVING_REMEDY: Final = (
+    "give your layers a get_config that returns all their arguments, and replace Lambda layers by such layers"
+)
+
+
+def save_keras(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
+    """Write a version's model with its weights to `path`, a `.keras` file. `frozen` is the version's `model.tflite`, if it has one.
+
+    Raises:
+        UsageError: see `keras_model`.
+        ProgramInvalid: see `write_keras_file`.
+    """
+    with quiet():
+        write_keras_file(path, keras_model(task, spec, weights, frozen), spec, frozen)
+
+
+def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
+    """Freeze a whole model for publishing, and compare its `model.tflite` with Keras.
+
+    Raises:
+        LayerNotSupported: LiteRT lacks an operator for one of its layers.
+        ProgramInvalid: the file gives other results.
+    """
+    try:
+        frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
+    except ConverterError as error:
+        raise lacking(model, str(error)) from error
+    published = shrink_file(frozen.program)  # in full: this file is part of no program's id
+    whole = append_activation(model, model.loss.ending)
+    compare_outputs("the Keras model", lambda x: whole(x, training=False), whole, spec, published)
+    return replace(frozen, program=published)
+
+
+def write_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Write a model to `path`, a `.keras` file, and check it. After an error there is no new file.
+
+    Raises:
+        ProgramInvalid: Keras cannot save the model, or the file would give other results.
+    """
+    with (
+        written(path) as fresh,
+        explain_saving_errors(SAVING_REMEDY),
+    ):
+        save_keras_model(model, fresh)
+        check_keras_file(fresh, model, spec, frozen)
+
+
+@contextmanager
+def explain_saving_errors(remedy: str) -> Iterator[None]:
+    """Convert an error from saving a model into `ProgramInvalid`, with its first paragraph and `remedy`."""
+    try:
+        yield
+    except OSError:
+        raise
+    except Exception as error:  # a user's layer may raise anything
+        reason = " ".join(str(error).strip().split("\n\n")[0].split()).rstrip(".")
+        raise ProgramInvalid(f"Keras cannot save the model ({reason or type(error).__name__}): {remedy}") from error
+
+
+def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Check that a model's file, loaded again, gives the results of `frozen`, or else those of the model.
+
+    Raises:
+        ProgramInvalid: it does not.
+    """
+    try:
+        loaded = keras.models.load_model(path, custom_objects=own_classes(model), compile=False, safe_mode=False)
+    except (
+        NameError,
+        NotImplementedError,
+        TypeError,
+        ValueError,
+    ):  # functions of the user's own, which whoever loads it has to provide
+        loaded = model
+    compare_outputs(path.name, lambda x: loaded(x, training=False), model, spec, frozen)
+
+
+def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None = None) -> Any:
+    """Return the Keras model of a version, with its weights. It is compared with `frozen`, the version's `model.tflite`.
+
+    Raises:
+        UsageError: the task no longer has this model, or now builds it differently.
+    """
+    task = real_task(task)
+    builders = (task.with_labels(spec.labels) if spec.labels != task.labels else task).models()
+    if spec.model not in builders:
+        raise UsageError(
+            f"task {task.name} no longer has the model {spec.model!r}: expected one of {', '.join(builders)}"
+        )
+    model: Any = seeded(lambda: adapt_to_examples(builders[spec.model](), spec.x), INITIAL_SEED)
+    if weight_specs(model) != spec.weights:  # as after a training that tuned the backbone
+        unfreeze(model)
+    changed = f"model {spec.model} of task {task.name} has changed since the version was trained"
+    if weight_specs(model) != spec.weights:
+        raise UsageError(changed)
+    for name, variable in program_variables(model).items():
+        variable.assign(weights[name])
+    try:
+        compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
+    except ProgramInvalid as error:
+        raise UsageError(f"{changed} ({error}): expected the task as it was then") from error
+    return model
+
+
+def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Compare the results of `run` with those of `frozen`, or else of `model`, on small and on large random examples."""
+    x = random_examples(np.random.default_rng(SEED), model, spec, 2 * EXAMPLES)
+    large = x[EXAMPLES:]
+    large[large != np.rint(large)] *= LARGE  # ids and padding stay
+    answers = np.asarray(run(x))
+    if frozen is not None and spec.kind == "detection":
+        answers = np.stack([read_answer(answer)[BOXES] for answer in answers])
+
+    def run_reference(inputs: Array) -> Array:
+        return np.asarray(model(inputs, training=False)) if frozen is None else answers_of(frozen, inputs, BOXES)
+
+    wanted = run_reference(x)
+    for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
+        apart, size = np.linalg.norm(answers[rows] - wanted[rows]), np.linalg.norm(wanted[rows])
+        if np.isfinite(size) and not apart <= TOLERANCE * size + FLOOR:
+            if apart <= TOLERANCE * size + TIMES * _measure_rounding(run_reference, x[rows], wanted[rows]):
+                continue
+            source = "the Keras model" if frozen is None else keys.MODEL_FILE
+            raise ProgramInvalid(f"{what} differs from {source} by {apart:.3g}, at a magnitude of {size:.3g}")
+
+
+def _measure_rounding(run: Callable[[Array], Array], x: Array, answers: Array) -> float:
+    """Return how far the `answers` move if the inputs change in their last digits. A deep network magnifies that on large inputs."""
+    rng, is_fraction = np.random.default_rng(SEED), x != np.rint(x)
+    nudged = (x * (1 + NUDGE * rng.standard_normal(x.shape) * is_fraction) for _ in range(TRIALS))
+    return max(float(np.linalg.norm(run(one.astype(x.dtype)) - answers)) for one in nudged)
+
+
+@contextmanager
+def written(path: Path) -> Iterator[Path]:
+    """Yield a place for the file, from which it moves to `path` unless the block raises."""
+    with tempfile.TemporaryDirectory(prefix=".export-", dir=path.parent) as folder:
+        yield Path(folder, path.name)
+        Path(folder, path.name).replace(path)

@@ -1,0 +1,98 @@
+"""Export a published version for ONNX runtimes. Importing this module imports TensorFlow."""
+
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any, Final
+
+import keras
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.common.installation import install_command
+from edgetrain.common.quiet import quiet
+from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.errors import ExtraMissing, ProgramInvalid
+from edgetrain.models.inference.onnx_model import load_onnx_runtime
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.export.keras_files import Weights, compare_outputs, keras_model, written
+from edgetrain.tasks.keras_internals import layers_within
+from edgetrain.tasks.pretrained.kernel_grids import fits_half
+from edgetrain.tasks.pretrained.table import has_later_backbone
+
+#: Packages with which Keras converts to ONNX, and the result is checked.
+CONVERTERS: Final = ("onnx", "onnxruntime", "tf2onnx")
+#: Name of the input in an ONNX file.
+INPUT: Final = "input"
+
+
+def save_onnx(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
+    """Write a version's model with its weights to `path`, an `.onnx` file, for any batch size. `frozen` is its `model.tflite`.
+
+    Raises:
+        ExtraMissing: the packages for the conversion are not installed.
+        UsageError: see `keras_model`.
+        ProgramInvalid: the file would not run, or give other results.
+    """
+    missing = next((name for name in CONVERTERS if find_spec(name) is None), None)
+    if missing is not None:
+        raise ExtraMissing(f"exporting to ONNX needs {missing}, which is not installed: {install_command()}")
+    onnxruntime = load_onnx_runtime()
+    with quiet(), written(path) as fresh:
+        model = keras_model(task, spec, weights, frozen)
+        export_graph(model, spec.x, fresh)
+
+        def run(x: Any) -> Any:
+            try:
+                return onnxruntime.InferenceSession(fresh).run(None, {INPUT: x})[0]
+            except Exception as error:  # ONNX Runtime's errors have no common class
+                raise ProgramInvalid(f"{path.name} is not written, because it would not run: {error}") from error
+
+        compare_outputs(path.name, run, model, spec, frozen)
+
+
+def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
+    """Convert a Keras model whose examples are `x` into an ONNX file, without checking it."""
+    example = keras.InputSpec(shape=(None, *x.shape), dtype=x.dtype, name=INPUT)
+    for layer in layers_within(
+        model
+    ):  # the converter would make inputs of the tensors that a layer such as Normalization keeps
+        vars(layer).update(
+            {
+                name: value.numpy()
+                for name, value in vars(layer).items()
+                if isinstance(value, tf.Tensor) and hasattr(value, "numpy")
+            }
+        )
+    model(np.zeros((1, *x.shape), x.dtype))  # Keras exports only models that were called before
+    model.export(path, format="onnx", verbose=False, input_signature=[example])
+    _replace_erfc(path)
+    if has_later_backbone(model):
+        _halve_constants(path)
+
+
+def _halve_constants(path: Path) -> None:
+    """Store a file's large constants in float16 if that rounds nothing. A runtime converts them back when it loads the file."""
+    import onnx
+
+    model = onnx.load(path)
+    for constant in model.graph.initializer:
+        if fits_half(values := onnx.numpy_helper.to_array(constant)):
+            name = constant.name
+            constant.CopyFrom(onnx.numpy_helper.from_array(values.astype(np.float16), f"{name}/half"))
+            cast = onnx.helper.make_node("Cast", [constant.name], [name], to=onnx.TensorProto.FLOAT)
+            model.graph.node.insert(0, cast)
+    onnx.save(model, path)
+
+
+def _replace_erfc(path: Path) -> None:
+    """Rewrite each erfc(x) in a file as 1 - erf(x). TensorFlow's GELU uses that operator, and ONNX lacks it."""
+    import onnx
+
+    model, make = onnx.load(path), onnx.helper.make_node
+    nodes = model.graph.node
+    for at in reversed([at for at, node in enumerate(nodes) if node.op_type == "Erfc"]):
+        x, y = nodes[at].input[0], nodes[at].output[0]
+        nodes[at].CopyFrom(make("Sub", [f"{y}/one", f"{y}/erf"], [y]))
+        nodes.insert(at, make("Erf", [x], [f"{y}/erf"]))
+        nodes.insert(at, make("Constant", [], [f"{y}/one"], value_float=1.0))
+    onnx.save(model, path)

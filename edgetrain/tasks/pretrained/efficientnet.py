@@ -1,0 +1,117 @@
+"""EfficientNet-B0 as a Keras model, from the weights that timm publishes. Only `build_network` imports TensorFlow.
+
+M. Tan, Q. V. Le: "EfficientNet: Rethinking Model Scaling for Convolutional Neural Networks" (ICML 2019).
+
+Batch normalisation is folded into the convolutions, whose kernels are then rounded to float16, so that files store them in half the bytes.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Float32
+from edgetrain.tasks.pretrained.table import EFFICIENTNET
+
+#: ImageNet's mean and standard deviation of red, green and blue, for pixels from 0 to 1.
+PIXEL_MEAN: Final = (0.485, 0.456, 0.406)
+PIXEL_DEVIATION: Final = (0.229, 0.224, 0.225)
+#: The number of blocks in each stage, and the stride of its first block.
+STAGES: Final = ((1, 1), (2, 2), (2, 2), (3, 2), (3, 1), (4, 2), (1, 1))
+#: The first stage whose last block contributes to the features.
+FIRST_POOLED_STAGE: Final = 2
+#: The length of the last layer's features, relative to that of each stage's.
+LAST_WEIGHT: Final = 2.0
+BATCH_NORM_EPSILON: Final = 1e-5
+#: Points of the Gauss-Hermite quadrature in `expected_activation`.
+QUADRATURE_POINTS: Final = 32
+
+
+def build_network(side: int) -> Any:
+    """Return the model of `edgetrain.tasks.backbones.efficientnet`.
+
+    Raises:
+        PackageMissing: see `HubWeights.read`.
+    """
+    from keras import Input, Model, layers
+
+    from edgetrain.tasks.pretrained.pooled_features import pool_features
+
+    weights = EFFICIENTNET.read_tensors()
+    image = Input((side, side, 3))
+    mean, variance = [255 * one for one in PIXEL_MEAN], [(255 * one) ** 2 for one in PIXEL_DEVIATION]
+    x = layers.Normalization(mean=mean, variance=variance, name="pixels")(image)
+    x = _convolve(x, weights, "conv_stem", "bn1", "silu", stride=2)
+    maps, means = [], []
+    for stage, (blocks, stride) in enumerate(STAGES):
+        for number in range(blocks):
+            x, inner = _add_block(x, weights, f"blocks.{stage}.{number}.", 1 if number else stride)
+        if stage >= FIRST_POOLED_STAGE:
+            maps.append(inner)
+            means.append(expected_activation(weights, f"blocks.{stage}.{blocks - 1}.bn2"))
+    maps.append(_convolve(x, weights, "conv_head", "bn2", "silu"))
+    means.append(expected_activation(weights, "bn2"))
+    model = Model(image, pool_features(maps, means, LAST_WEIGHT), name="backbone")
+    model.trainable = False
+    EFFICIENTNET.mark(model)
+    return model
+
+
+def expected_activation(weights: Mapping[str, Float32], batch_norm: str) -> Float32:
+    """Return each channel's mean on ImageNet after a batch normalisation and SiLU, if the normalised values are Gaussian."""
+    points, shares = np.polynomial.hermite_e.hermegauss(QUADRATURE_POINTS)
+    values = weights[f"{batch_norm}.bias"][:, None] + weights[f"{batch_norm}.weight"][:, None] * points
+    activations = values * (1 + np.tanh(values / 2)) / 2
+    return np.asarray(np.average(activations, axis=1, weights=shares), np.float32)
+
+
+def _add_block(start: Any, weights: Mapping[str, Float32], prefix: str, stride: int) -> tuple[Any, Any]:
+    """Return the output of a block, and that of its depthwise convolution. The first block has no expansion."""
+    from keras import layers
+
+    name, x = prefix.replace(".", "_"), start
+    if f"{prefix}conv_pwl.weight" in weights:
+        x = _convolve(x, weights, f"{prefix}conv_pw", f"{prefix}bn1", "silu")
+        depthwise_norm, projection, projection_norm = "bn2", "conv_pwl", "bn3"
+    else:
+        depthwise_norm, projection, projection_norm = "bn1", "conv_pw", "bn2"
+    inner = _convolve(x, weights, f"{prefix}conv_dw", prefix + depthwise_norm, "silu", stride=stride)
+    gate = layers.GlobalAveragePooling2D(keepdims=True, name=f"{name}se_pool")(inner)
+    gate = _convolve(gate, weights, f"{prefix}se.conv_reduce", None, "silu")
+    gate = _convolve(gate, weights, f"{prefix}se.conv_expand", None, "sigmoid")
+    x = layers.Multiply(name=f"{name}se")([inner, gate])
+    x = _convolve(x, weights, prefix + projection, prefix + projection_norm, None)
+    if stride == 1 and x.shape == start.shape:
+        x = layers.Add(name=f"{name}add")([x, start])
+    return x, inner
+
+
+def _convolve(
+    x: Any,
+    weights: Mapping[str, Float32],
+    convolution: str,
+    batch_norm: str | None,
+    activation: str | None,
+    stride: int = 1,
+) -> Any:
+    """Apply one of timm's convolutions, with the batch normalisation after it or else with its own bias."""
+    from keras import layers
+
+    name, kernel = convolution.replace(".", "_"), weights[f"{convolution}.weight"]
+    filters, _, size, _ = kernel.shape
+    if batch_norm is None:
+        bias = weights[f"{convolution}.bias"]
+    else:
+        scale = weights[f"{batch_norm}.weight"] / np.sqrt(weights[f"{batch_norm}.running_var"] + BATCH_NORM_EPSILON)
+        kernel = kernel * scale[:, None, None, None]
+        bias = weights[f"{batch_norm}.bias"] - scale * weights[f"{batch_norm}.running_mean"]
+    if stride > 1:  # PyTorch pads all sides alike, and `same` would not
+        x = layers.ZeroPadding2D(size // 2, name=f"{name}_pad")(x)
+    settings = {"strides": stride, "padding": "valid" if stride > 1 else "same", "activation": activation, "name": name}
+    if convolution.endswith("conv_dw"):
+        layer, axes = layers.DepthwiseConv2D(size, depthwise_initializer="zeros", **settings), (2, 3, 0, 1)
+    else:
+        layer, axes = layers.Conv2D(filters, size, kernel_initializer="zeros", **settings), (2, 3, 1, 0)
+    output = layer(x)
+    layer.set_weights([kernel.transpose(axes).astype(np.float16).astype(np.float32), bias])
+    return output

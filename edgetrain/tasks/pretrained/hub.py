@@ -1,0 +1,86 @@
+"""Get pretrained weights from the Hugging Face hub at a pinned revision, or from a file that the user has put in place."""
+
+import hashlib
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.user_cache import writable_folder
+from edgetrain.errors import HubUnavailable, PackageMissing
+
+#: Names a folder with pretrained weights, which replaces the hub. A training job gets one (`edgetrain.tasks.files.job_archive`).
+FOLDER_VARIABLE: Final = "EDGETRAIN_PRETRAINED_FOLDER"
+WEIGHTS_FILE: Final = "model.safetensors"
+
+
+@dataclass(frozen=True)
+class HubWeights:
+    """The file of weights in one revision of a repository on the hub, with its checksum and its size in bytes."""
+
+    repository: str
+    revision: str
+    sha256: str
+    size: int
+    #: The checksum of the same file in float16, if the network needs no more digits. A training job gets that one.
+    half_sha256: str | None = None
+
+    @property
+    def name(self) -> str:
+        """Return the model's name without its publisher."""
+        return self.repository.partition("/")[2]
+
+    @property
+    def path(self) -> str:
+        """Return where the file is in the folder that `FOLDER_VARIABLE` names."""
+        return f"{self.name}/{WEIGHTS_FILE}"
+
+    def read(self, say: Callable[[str], None]) -> bytes:
+        """Return the file's bytes: from the user's folder, from Edgetrain's cache, or through the hub's client and its cache.
+
+        `say` receives a line before a download.
+
+        Raises:
+            HubUnavailable: the download failed.
+            PackageMissing: the user's folder lacks the file, or it has other bytes than the published one.
+        """
+        file = self._find(say)
+        try:
+            body = file.read_bytes()
+        except OSError as error:
+            raise PackageMissing(
+                f"{file} cannot be read ({error.strerror or error}): expected {WEIGHTS_FILE} of {self.repository} there; without "
+                f"{FOLDER_VARIABLE} it is downloaded"
+            ) from error
+        if hashlib.sha256(body).hexdigest() not in (self.sha256, self.half_sha256):
+            # The hub's cache holds a link; the client would link the damaged file again.
+            raise PackageMissing(
+                f"{file} is not {WEIGHTS_FILE} of {self.repository}, which has the SHA-256 {self.sha256}: "
+                f"delete {file.resolve()}, and run the command again"
+            )
+        return body
+
+    def _find(self, say: Callable[[str], None]) -> Path:
+        if folder := os.environ.get(FOLDER_VARIABLE):
+            return from_home(folder) / self.path
+        own = writable_folder(self.name) / WEIGHTS_FILE
+        return own if own.exists() else self._download(own, say)
+
+    def _download(self, instead: Path, say: Callable[[str], None]) -> Path:
+        from huggingface_hub import hf_hub_download, try_to_load_from_cache
+
+        cached = try_to_load_from_cache(self.repository, WEIGHTS_FILE, revision=self.revision)
+        if isinstance(cached, str):
+            return Path(cached)
+        say(f"downloading {self.repository} ({self.size / 1e6:.0f} MB) from the Hugging Face hub")
+        try:
+            return Path(hf_hub_download(self.repository, WEIGHTS_FILE, revision=self.revision))
+        # The client passes on the errors of its HTTP libraries, which differ between its releases.
+        except Exception as error:
+            cause = error.__cause__ or error
+            raise HubUnavailable(
+                f"{self.repository} could not be downloaded from the Hugging Face hub ({type(cause).__name__}: {cause}): try again, "
+                f"or download its file {WEIGHTS_FILE} on another machine and save it as {instead}"
+            ) from error

@@ -1,0 +1,102 @@
+"""The MobileNetV2 inside the pretrained detector `objects`, as a Keras model. Importing this module imports TensorFlow.
+
+The detector's file has its batch normalisation folded into the convolutions, so the network has only convolutions and sums.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+import numpy as np
+from ai_edge_litert import schema_py_generated as schema
+from keras import Input, Model, layers
+
+from edgetrain import keys
+from edgetrain.common.array_types import Float32
+from edgetrain.inputs.images.resizing import example_of
+from edgetrain.tasks.builtin import objects
+from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
+from edgetrain.tasks.pretrained.pooled_features import pool_features
+from edgetrain.tasks.pretrained.table import MOBILENET
+
+#: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
+OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
+#: The same without stride 32, and with the 192 channels inside the last block of stride 8 in place of its 32 outputs. They are from 0 to 6.
+WIDE_OUTPUTS: Final = {18: 1.0, 35: OUTPUTS[35], 46: OUTPUTS[46]}
+#: Numbers of the layers from which a classifier's features are pooled: the last depthwise convolution of four stages, and the last layer.
+POOLED: Final = (18, 33, 44, 61, 63)
+#: If the network is tuned, it ends with the layers of stride 16, and only these learn.
+TUNED: Final = range(21, 47)
+ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
+
+
+def network(side: int, *, tuned: bool = False, pooled: bool = False, wide: bool = False) -> Any:
+    """Return the model of `edgetrain.tasks.backbones.mobilenet`. With `wide`, it has the two maps of `WIDE_OUTPUTS`.
+
+    Raises:
+        PackageMissing: the pretrained detector is not installed.
+    """
+    files = MOBILENET.read_files()
+    image = Input((side, side, 3))
+    scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(image)
+    deviations = WIDE_OUTPUTS if wide else OUTPUTS
+    wanted = POOLED if pooled else deviations
+    last = TUNED[-1] if tuned else max(wanted)
+    outputs = _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled, last)
+    maps = {number: output for number, output in outputs if number in wanted}
+    model = Model(
+        image, _pool_maps(image, [*maps.values()]) if pooled else _scale_maps(maps, deviations), name="backbone"
+    )
+    model.trainable = tuned
+    for number in range(TUNED[0]):
+        model.get_layer(f"layer{number}").trainable = False
+    MOBILENET.mark(model)
+    return model
+
+
+def _pool_maps(image: Any, maps: list[Any]) -> Any:
+    """Return a classifier's features. The file has no statistics of its layers, so they are centred on those of one photograph."""
+    photograph, _ = example_of(objects.golden_image(), image.shape[1:])
+    outputs = Model(image, maps)(photograph[None].astype(np.float32))
+    # Rounded, because the last digits depend on the processor.
+    return pool_features(maps, [np.mean(output, axis=(0, 1, 2)).round(2) for output in outputs])
+
+
+def _scale_maps(maps: Mapping[int, Any], deviations: Mapping[int, float]) -> list[Any]:
+    """Return a detector's maps, one for each stride and with about unit variance, from the outputs of the layers in `deviations`."""
+    fine, middle, deeper, *coarse = (
+        layers.Rescaling(1 / deviations[number], name=f"map{number}")(output) for number, output in maps.items()
+    )
+    return [fine, layers.Concatenate(name="middle")([middle, deeper]), *coarse]
+
+
+def _outputs(file: Any, image: Any, last: int) -> Iterator[tuple[int, Any]]:
+    """Build the file's layers up to number `last`, and yield the number and the output of each."""
+    (graph,) = file.subgraphs
+    tensors, constants, number = {graph.inputs[0]: image}, dict[int, Float32](), 0
+    for operator in graph.operators:
+        code, (first, *others), (result,) = operator_of(file, operator), operator.inputs, operator.outputs
+        if code == schema.BuiltinOperator.DEQUANTIZE:
+            stored = graph.tensors[first]
+            constants[result] = file.buffers[stored.buffer].data.view("<f2").reshape(stored.shape).astype(np.float32)
+        if code == schema.BuiltinOperator.ADD:
+            tensors[result] = layers.Add(name=f"layer{number}")([tensors[first], tensors[others[0]]])
+        elif code in CONVOLUTIONS:
+            kernel, bias = (constants[place] for place in others)
+            layer = _convolution(code, operator.builtinOptions, kernel, f"layer{number}")
+            tensors[result] = layer(tensors[first])
+            layer.set_weights([kernel.transpose(1, 2, 3, 0), bias])
+        else:  # not a layer of the backbone
+            continue
+        yield number, tensors[result]
+        number += 1
+        if number > last:
+            return
+
+
+def _convolution(code: int, options: Any, kernel: Float32, name: str) -> Any:
+    """Return the layer for a kernel in LiteRT's order of axes: filters, height, width, channels."""
+    activation = ACTIVATIONS[options.fusedActivationFunction]
+    settings = {"strides": options.strideH, "padding": "same", "activation": activation, "name": name}
+    if code == schema.BuiltinOperator.CONV_2D:
+        return layers.Conv2D(len(kernel), kernel.shape[1], kernel_initializer="zeros", **settings)
+    return layers.DepthwiseConv2D(kernel.shape[1], depthwise_initializer="zeros", **settings)

@@ -1,0 +1,98 @@
+"""Fixed features of a window of sensor readings: statistics, spectra and random kernels (ADR 82).
+
+The kernels follow the idea of MiniRocket (Dempster et al. 2021). Their thresholds come from a seed, and so reveal no example.
+"""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import numpy as np
+from keras import Input, Model, layers, ops
+
+from edgetrain.common.array_types import Array
+
+#: Readings are clipped at this many standard deviations, so that a logger's glitch stays within the range of `Linear`.
+MAX_DEVIATIONS: Final = 50.0
+#: The most samples of a Fourier transform, and its bands. A longer window also gets spectra of means of `POOL` samples.
+FRAME, BANDS, POOL = 128, 12, 8
+#: A channel is correlated with this many that follow it.
+NEIGHBOURS: Final = 5
+KERNELS, TAPS, MAX_MIXED_CHANNELS = 256, 9, 3
+#: The share of kernels that see a channel's level, such as gravity, and the range of the other kernels' thresholds.
+WITH_LEVEL: Final = 0.25
+THRESHOLDS: Final = (0.03, 2.0)
+
+
+def build_network(length: int, means: Sequence[float], deviations: Sequence[float]) -> Model:
+    """Return the frozen network from [length, channels] to features, which are about as large as 1."""
+    window = Input((length, len(means)))
+    # Keras's Normalization would take a deviation below 1e-7 for that number.
+    x = (window - np.array(means, np.float32)) / np.array(deviations, np.float32)
+    x = ops.minimum(ops.maximum(x, -MAX_DEVIATIONS), MAX_DEVIATIONS)
+    level = ops.mean(x, 1, keepdims=True)
+    change = ops.transpose(x - level, (0, 2, 1))
+    parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
+    model = Model(window, layers.Concatenate()([layers.Flatten()(part) for part in parts]), name="motion")
+    model.trainable = False
+    return model
+
+
+def _compute_statistics(change: Any) -> list[Any]:
+    """Return the spread, skewness and kurtosis of centred [channels, length], and correlations between the channels."""
+    variance = ops.mean(change * change, 2, keepdims=True) + 1e-4
+    unit = change * ops.rsqrt(variance)
+    square = unit * unit
+    moments = [ops.log(variance) / 4 + 0.5, ops.mean(square * unit, 2), ops.log(ops.mean(square * square, 2) + 1) - 1.4]
+    distances = range(1, min(NEIGHBOURS + 1, change.shape[1]))
+    return [*moments, *(ops.mean(unit[:, apart:] * unit[:, :-apart], 2) for apart in distances)]
+
+
+def _compute_spectra(change: Any) -> list[Any]:
+    """Return the logarithms of each channel's energy in some bands, averaged over overlapping frames (Welch's method)."""
+    x, spectra = layers.Reshape((*change.shape[1:], 1))(change), []
+    while True:
+        size = min(FRAME, x.shape[2])
+        bins = np.arange(1, size // 2 + 1)
+        angles = 2 * np.pi * np.outer(np.arange(size), bins) / size
+        fourier = np.hanning(size + 1)[:-1, None] * np.hstack([np.cos(angles), np.sin(angles)]) / size
+        edges = np.unique(np.geomspace(1, len(bins) + 1, BANDS + 1).round())
+        bands = np.tile((bins[:, None] >= edges[:-1]) & (bins[:, None] < edges[1:]), (2, 1))
+        rest = x.shape[2] - size
+        stride = rest // -(-2 * rest // size) if rest else 1  # so that the frames reach the window's end
+        waves = _apply_fixed(
+            layers.Conv2D(2 * len(bins), (1, size), (1, stride), use_bias=False), x, fourier[None, :, None]
+        )
+        power = ops.mean(waves * waves, 2, keepdims=True)  # without the axis, the converter to ONNX confuses the others
+        energy = _apply_fixed(layers.Dense(len(edges) - 1, use_bias=False), power, bands)
+        spectra.append(ops.log(energy + 1e-5) / 4 + 2)
+        if x.shape[2] < 2 * FRAME:
+            return spectra
+        x = layers.AveragePooling2D((1, POOL))(x)
+
+
+def _apply_kernels(x: Any) -> list[Any]:
+    """Return the share of the samples at which each of some random dilated kernels exceeds its threshold, centred on 0."""
+    (_, length, channels), shares = x.shape, []
+    draws = np.random.RandomState(np.random.MT19937(0))  # unlike a Generator, the same in every version of NumPy
+    taps = min(TAPS, length // 2)
+    dilations = np.unique(np.geomspace(1, max(1, length // (2 * (taps - 1))), 4).round()).astype(int).tolist()
+    count, (low, high) = KERNELS // len(dilations), np.log(THRESHOLDS)
+    for dilation in dilations:
+        is_used = draws.rand(channels, count).argsort(0) <= draws.randint(min(channels, MAX_MIXED_CHANNELS), size=count)
+        kernel, has_level = draws.randn(taps, channels, count), draws.rand(count) < WITH_LEVEL
+        kernel = np.where(has_level, kernel, kernel - kernel.mean(0)) * is_used
+        kernel /= np.sqrt(np.square(kernel).sum((0, 1)))
+        threshold = np.where(has_level, draws.randn(count), np.exp(draws.uniform(low, high, count)))
+        slope = 2 / np.where(has_level, 1, threshold)  # a ramp in place of a step, so that rounding flips nothing
+        above = _apply_fixed(
+            layers.Conv1D(count, taps, dilation_rate=dilation), x, kernel * slope, 0.5 - threshold * slope
+        )
+        shares.append(2 * layers.GlobalAveragePooling1D()(layers.ReLU(max_value=1.0)(above)) - 0.5)
+    return shares
+
+
+def _apply_fixed(layer: Any, x: Any, *weights: Array) -> Any:
+    """Apply a layer that has these weights."""
+    output = layer(x)
+    layer.set_weights([one.astype(np.float32) for one in weights])
+    return output

@@ -1,0 +1,178 @@
+"""The table of pretrained backbones. Choices of `--model`, help texts, downloads, notices and the archives of jobs all come from it."""
+
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from edgetrain import keys
+from edgetrain.common.application.files import bundled_file
+from edgetrain.tasks.pretrained.hub import HubWeights
+
+#: The choice of `--model` without a backbone.
+SMALL: Final = "small"
+#: The attribute of a Keras layer that names the backbone from which it is.
+MARK: Final = "edgetrain_backbone"
+
+
+@dataclass(frozen=True)
+class Backbone:
+    """A pretrained network, which `edgetrain.backbones.<name>` builds."""
+
+    name: str
+    #: The name of the kind of input that it takes.
+    kind: str
+    #: Completes "a linear layer on".
+    description: str
+    #: None for those of the detector `objects`, which come with Edgetrain and have their checksum there.
+    weights: HubWeights | None
+    #: What precedes the licence in a model's `LICENSE`, with `{weights.…}` filled in. It is part of a program's id.
+    notice: str
+    #: What a generated task passes to the function after the size of the input.
+    arguments: tuple[str, ...] = ()
+
+    def read_files(self, say: Callable[[str], None] = lambda _: None) -> dict[str, bytes]:
+        """Return its files by their paths in a folder of pretrained weights. `say` receives a line before a download.
+
+        Raises:
+            PackageMissing: they are not available, or have other bytes than the published ones.
+        """
+        from edgetrain.tasks.builtin import objects
+
+        if self.weights is None:
+            return objects.pretrained_files()
+        return {self.weights.path: self.weights.read(say)}
+
+    def read_tensors(self) -> dict[str, Any]:
+        """Return the arrays in its file from the hub, by their published names."""
+        from safetensors.numpy import load
+
+        (body,) = self.read_files().values()
+        if self.weights and self.weights.half_sha256:
+            return {name: values.astype("float16").astype("float32") for name, values in load(body).items()}
+        return load(body)
+
+    def read_job_files(self) -> dict[str, bytes]:
+        """Return the files of `read_files` for a training job: in float16, if the network needs no more digits."""
+        from safetensors.numpy import save
+
+        if self.weights and self.weights.half_sha256:
+            body = save({name: values.astype("float16") for name, values in self.read_tensors().items()})
+            if hashlib.sha256(body).hexdigest() == self.weights.half_sha256:  # another release may write other bytes
+                return {self.weights.path: body}
+        return self.read_files()
+
+    def read_notice(self) -> bytes:
+        """Return its notice, followed by its licence."""
+        licence = bundled_file("LICENSE").read_bytes() if self.weights else self.read_files()[keys.LICENSE_FILE]
+        return self.notice.format(weights=self.weights).encode() + licence
+
+    def mark(self, model: Any) -> None:
+        """Give a Keras model the notice, and each of its layers the backbone's name, which thus survives if a task takes only some."""
+        model.licence = self.read_notice()
+        for layer in model.layers:
+            setattr(layer, MARK, self.name)
+
+
+EFFICIENTNET: Final = Backbone(
+    name="efficientnet",
+    kind="images",
+    description="EfficientNet-B0, pretrained on ImageNet",
+    weights=HubWeights(
+        repository="timm/efficientnet_b0.ra_in1k",
+        revision="1b5383e5f79cc0f7fc067e372f8f26a5fa73f26a",
+        sha256="d569899762ea9b1384ee07f4af64805cf8caa1c55f9253ebb1080dc40e87a2cd",
+        size=21_355_344,
+    ),
+    notice="""This model contains EfficientNet-B0 (M. Tan and Q. V. Le), trained on ImageNet-1k by Ross Wightman. The weights
+come from the file model.safetensors of {weights.repository} on the Hugging Face hub,
+revision {weights.revision},
+which is licensed under the Apache License, Version 2.0, below.
+
+Edgetrain changed them: it removed the classifier, folded the batch normalisation into the convolutions,
+and rounded the kernels to float16. They may have been trained further.
+
+""",
+)
+MOBILENET: Final = Backbone(
+    name="mobilenet",
+    kind="images",
+    description="the pretrained MobileNetV2 that comes with Edgetrain",
+    weights=None,
+    notice="This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n",
+    arguments=("pooled=True",),
+)
+DINOV2: Final = Backbone(
+    name="dinov2",
+    kind="images",
+    description="DINOv2-small, a pretrained vision transformer",
+    weights=HubWeights(
+        repository="facebook/dinov2-small",
+        revision="ed25f3a31f01632728cabb09d1542f84ab7b0056",
+        sha256="ae1e99fcefd534ed978cdeb8326f08030c96e28b7a81ffcbc98a857c84d14be1",
+        size=88_249_960,
+        half_sha256="cda8c961c6577bda8dd38dc86d5a0ece387164936d816571fef3219483835921",
+    ),
+    notice="""This model contains DINOv2-small (M. Oquab and others), copyright Meta Platforms, Inc. and affiliates. The weights
+come from the file model.safetensors of {weights.repository} on the Hugging Face hub,
+revision {weights.revision},
+which is licensed under the Apache License, Version 2.0, below.
+
+Edgetrain changed them: it resized the table of positions, folded the scales into the kernels, and rounded the
+weights to 8 or 16 bits. The last blocks may have been removed, and the others may have been trained further.
+
+""",
+    arguments=("pooled=True",),
+)
+WHISPER: Final = Backbone(
+    name="whisper",
+    kind="audio",
+    description="two blocks of Whisper-tiny, pretrained on speech",
+    weights=HubWeights(
+        repository="openai/whisper-tiny",
+        revision="169d4a4341b33bc18d8881c4b69c2e104e1cc0af",
+        sha256="7ebd0e69e78190ffe1438491fa05cc1f5c1aa3a4c4db3bc1723adbb551ea2395",
+        size=151_061_672,
+    ),
+    notice="""This model contains a part of Whisper-tiny (A. Radford and others), copyright 2022 OpenAI. The weights
+come from the file model.safetensors of {weights.repository} on the Hugging Face hub,
+revision {weights.revision},
+which is licensed under the Apache License, Version 2.0, below.
+
+Edgetrain changed them: it kept only the encoder's first two blocks, shortened the table of positions,
+and rounded the weights to float16. They may have been trained further.
+
+""",
+)
+BACKBONES: Final = {backbone.name: backbone for backbone in (EFFICIENTNET, MOBILENET, DINOV2, WHISPER)}
+
+
+def list_networks(kind: str) -> list[str]:
+    """Return the choices of `--model` for a new task with this kind of input."""
+    return [*(name for name, backbone in BACKBONES.items() if backbone.kind == kind), SMALL]
+
+
+def describe_network(name: str) -> str:
+    """Return a phrase that says what a choice of `--model` is."""
+    if name == SMALL:
+        return "a small network that learns from nothing"
+    return f"a linear layer on {BACKBONES[name].description}"
+
+
+def describe_choices() -> str:
+    """Return the choices of `--model` for a help text, as in "from --images: efficientnet, mobilenet or small"."""
+    choices = {backbone.kind: list_networks(backbone.kind) for backbone in BACKBONES.values()}
+    return "; ".join(f"from --{kind}: {', '.join(names[:-1])} or {names[-1]}" for kind, names in choices.items())
+
+
+def has_later_backbone(model: Any) -> bool:
+    """Return whether a Keras model has a backbone that version 5ca004a4 lacked. The programs of other models must keep their bytes."""
+    return not {*find_backbones(model)} <= {EFFICIENTNET.name, MOBILENET.name}
+
+
+def find_backbones(model: Any) -> tuple[str, ...]:
+    """Return the names of the backbones from which a Keras model has layers."""
+    from edgetrain.tasks.keras_internals import layers_within
+
+    marks = {getattr(layer, MARK, None) for layer in layers_within(model)}
+    return tuple(name for name in BACKBONES if name in marks)
