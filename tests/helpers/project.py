@@ -13,3 +13,9 @@ def tracked_files() -> list[Path]:
     command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "-z"]
     names = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout.decode().split("\0")
     return [Path(name) for name in sorted(set(names)) if name and (ROOT / name).is_file()]
+
+
+def find_handler(folder: str) -> Path:
+    """Return the `handler.py` of a function by its folder's name, such as `train_client`."""
+    (handler,) = ROOT.glob(f"lambdas/*/{folder}/handler.py")
+    return handler

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from edgetrain.deployment.constructs.least_privilege_function import to_folder_name
+from edgetrain.common.whole_files import write_files
+from edgetrain.deployment.constructs.least_privilege_function import find_handler_folder, to_folder_name
 from edgetrain.deployment.constructs.rounds import STATES_READING_SEEDS
 from edgetrain.server.reports.costs import MEMORY_MB
 from stacks.project import PROJECT
@@ -36,7 +37,7 @@ OF_EDGE = [*ROUTES, "ServeVersion", *TICKS]
 def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
     for stack, named in ((FEDERATED, FUNCTIONS), (CENTRAL, [*CENTRAL_FUNCTIONS, "RunSchedules"]), (EDGE, OF_EDGE)):
         assert set(aws.resources(stack, "AWS::Lambda::Function")) == {f"{name}Function" for name in named}
-    folders = {path.parent.name for path in (PROJECT / "lambdas").glob("*/handler.py")}
+    folders = {path.parent.name for path in (PROJECT / "lambdas").glob("*/*/handler.py")}
     optional = ("keep_masks", "expire_updates")  # see test_mask_keeper.py and test_construct.py
     of_sites = ("site_wake", "site_courier", "site_train")  # see test_site.py
     assert folders == {
@@ -156,7 +157,9 @@ def test_a_missing_handler_is_one_sentence(aws: Assembly, tmp_path: Path) -> Non
 
     app = App()
     storage = StorageStack(app, "Storage").storage
-    with pytest.raises(UsageError, match=r"state StartRun has no handler: expected lambdas/start_run/handler\.py"):
+    with pytest.raises(
+        UsageError, match=r"state StartRun has no handler: expected lambdas/GROUP/start_run/handler\.py"
+    ):
         FederatedStack(
             app,
             "Federated",
@@ -190,3 +193,12 @@ def test_a_state_that_writes_models_to_files_has_as_much_disk_as_memory(aws: Ass
         "ScoreModelFunction": (3008, 3008),
         "RegisterModelFunction": (3008, 3008),
     }
+
+
+def test_a_handler_may_have_no_group_but_not_two_places(tmp_path: Path) -> None:
+    lambdas = tmp_path / "lambdas"
+    write_files(lambdas, {"start_run/handler.py": b"", "federated/start_run/__pycache__/handler.pyc": b""})
+    assert find_handler_folder(lambdas, "state", "StartRun") == lambdas / "start_run"
+    write_files(lambdas, {"federated/start_run/handler.py": b""})
+    with pytest.raises(UsageError, match=r"lambdas/federated/start_run/handler\.py and lambdas/start_run/handler\.py"):
+        find_handler_folder(lambdas, "state", "StartRun")

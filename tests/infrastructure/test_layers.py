@@ -17,6 +17,7 @@ from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import host_target
 from stacks.project import PROJECT
+from tests.helpers.project import find_handler
 
 #: Packages in Lambda's Python runtime.
 OF_THE_RUNTIME = ("boto3", "botocore", "s3transfer", "dateutil", "urllib3")
@@ -25,7 +26,7 @@ WITH_PILLOW = ("pictures", "site")
 OF_A_SITE = ("dependencies", *EXTRA_DEPENDENCIES["site"], "site", "code")
 #: Functions that load a predictor, or describe or count a version's columns.
 WITH_COLUMNS = ("evaluate_model", "promote_result", "register_model", "score_model", "write_training_report")
-HANDLERS = sorted(path.parent.name for path in (PROJECT / "lambdas").glob("*/handler.py"))
+HANDLERS = sorted(path.parent.name for path in (PROJECT / "lambdas").glob("*/*/handler.py"))
 #: Imports each requested handler in a fork, as Lambda does in a new process, and prints the origin of every module, or the error.
 IMPORT = """
 import json, os, sys, traceback
@@ -260,7 +261,7 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
 def test_a_handler_needs_only_its_layers_and_boto3(opt: Path, importer: subprocess.Popen[str], folder: str) -> None:
     assert importer.stdin is not None
     assert importer.stdout is not None
-    importer.stdin.write(json.dumps(str(PROJECT / "lambdas" / folder)) + "\n")
+    importer.stdin.write(json.dumps(str(find_handler(folder).parent)) + "\n")
     importer.stdin.flush()
     files: dict[str, str] = json.loads(importer.stdout.readline())
     assert isinstance(files, dict), files

@@ -52,7 +52,7 @@ def test_a_client_is_erased_and_the_other_updates_expire(tmp_path: Path) -> None
         (rule,) = (one for one in events.list_rules()["Rules"] if one["ScheduleExpression"] == "rate(1 hour)")
         (target,) = events.list_targets_by_rule(Rule=rule["Name"])["Targets"]
         assert player.invoke("ExpiryExpireUpdates", json.loads(target["Input"])) == {"rounds": 0}
-        handler = (PROJECT / "lambdas" / "expire_updates" / "handler.py").read_text()
+        handler = (PROJECT / "lambdas" / "federated" / "expire_updates" / "handler.py").read_text()
         player.cloud.put_code("ExpiryExpireUpdates", {"handler.py": TWO_DAYS_LATER + handler})
         assert player.invoke("ExpiryExpireUpdates", json.loads(target["Input"])) == {"rounds": 3}
         assert content_of(federation.runs, "old") == content_of(federation.runs, "new") == {}

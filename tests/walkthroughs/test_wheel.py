@@ -190,7 +190,7 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
     installation.run("edgetrain", "app", "mine")
     mine = installation.folder / "work" / "mine"
     share(mine)
-    handler = mine / "lambdas" / "start_run" / "handler.py"
+    handler = mine / "lambdas" / "federated" / "start_run" / "handler.py"
     handler.write_text(handler.read_text() + "\n# changed\n")
     installation.run(
         "python",

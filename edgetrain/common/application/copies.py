@@ -63,10 +63,19 @@ def write_application(folder: Path) -> None:
     files[SETTINGS] = _run_by_this_python(files[SETTINGS])
     try:
         for name in _untouched(folder) - files.keys():
-            (folder / name).unlink(missing_ok=True)
+            _remove_file(folder, name)
         _write(files, _sums(files), folder)
     except OSError as error:
         raise UsageError(f"the application cannot be written to {folder}: {error.strerror}") from error
+
+
+def _remove_file(folder: Path, name: str) -> None:
+    """Delete a file of a copy, and the folders that have nothing but bytecode without it."""
+    (folder / name).unlink(missing_ok=True)
+    for parent in Path(name).parents[:-1]:
+        path = folder / parent
+        if path.is_dir() and all(entry.name == "__pycache__" for entry in path.iterdir()):
+            shutil.rmtree(path)
 
 
 def _run_by_this_python(settings: bytes) -> bytes:

@@ -40,8 +40,24 @@ def to_folder_name(name: str) -> str:
     return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name).removeprefix("_")
 
 
+def find_handler_folder(lambdas: Path, kind: str, name: str) -> Path:
+    """Return the folder with the code of a state or a route: in one of the groups in `lambdas`, or directly in it.
+
+    Raises:
+        UsageError: there is none, or more than one.
+    """
+    handler = f"{to_folder_name(name)}/handler.py"
+    found = sorted([*lambdas.glob(f"*/{handler}"), *lambdas.glob(handler)])
+    if not found:
+        raise UsageError(f"{kind} {name} has no handler: expected lambdas/GROUP/{handler}")
+    if len(found) > 1:
+        paths = " and ".join(str(path.relative_to(lambdas.parent)) for path in found)
+        raise UsageError(f"{kind} {name} has several handlers, {paths}: keep one of them")
+    return found[0].parent
+
+
 class LeastPrivilegeFunction(Construct):
-    """The function of a state or a route. Its code is in `lambdas/<to_folder_name(name)>/`."""
+    """The function of a state or a route. Its code is in `lambdas/<group>/<to_folder_name(name)>/`."""
 
     def __init__(
         self,
@@ -78,7 +94,7 @@ class LeastPrivilegeFunction(Construct):
             environment: Its environment variables, in addition to those for logs and metrics.
             memory_mb: Its memory, which is capped at Lambda's maximum.
             timeout: The time limit of an invocation.
-            lambdas: The folder that contains the handlers' folders.
+            lambdas: The folder that contains the groups of handlers.
             network: The VPC that it runs in, if any.
             grants: IAM statements in addition to those for `access`.
             function_name: A fixed physical name. Default: a generated one.
@@ -86,12 +102,10 @@ class LeastPrivilegeFunction(Construct):
             is_traced: False for a function that is also called while nothing happens: a trace costs more than such a call.
 
         Raises:
-            UsageError: the folder of its handler is missing.
+            UsageError: the folder of its handler is missing, or exists twice.
         """
         super().__init__(scope, construct_id)
-        folder = lambdas / to_folder_name(name)
-        if not (folder / "handler.py").is_file():
-            raise UsageError(f"{kind} {name} has no handler: expected lambdas/{folder.name}/handler.py")
+        folder = find_handler_folder(lambdas, kind, name)
         self.name = name
         self.timeout = timeout
         log_group = logs.LogGroup(

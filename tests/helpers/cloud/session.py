@@ -20,7 +20,7 @@ from edgetrain.sdk.models.pretrained import import_pretrained
 from edgetrain.sdk.users.sign_in import connect_sign_in
 from localcloud.tests.helpers.deployed_functions import zipped
 from tests.helpers.cloud.target import account, in_an_account
-from tests.helpers.project import ROOT
+from tests.helpers.project import find_handler
 
 DECISIONS = "decisions.jsonl"
 
@@ -80,9 +80,8 @@ def pause_ticks(connection: Connection) -> None:
 
 def folder_of(state: str) -> Path:
     """Return the folder for a state such as `StartRun`."""
-    return (
-        ROOT / "lambdas" / "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in state).lstrip("_")
-    )
+    folder = "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in state).lstrip("_")
+    return find_handler(folder).parent
 
 
 @pytest.fixture(scope="session")

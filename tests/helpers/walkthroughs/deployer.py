@@ -80,7 +80,7 @@ class Deployer:
 
     def change(self) -> None:
         """Add a line to a handler."""
-        with (self.folder / "lambdas" / "start_run" / "handler.py").open("a") as handler:
+        with (self.folder / "lambdas" / "federated" / "start_run" / "handler.py").open("a") as handler:
             handler.write(f'\nprint("{CHANGED}")\n')
 
     def cdk(self, *words: str) -> str:

@@ -27,7 +27,7 @@ from edgetrain.server.api.devices.enrol_device import ID_DIGITS
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import API, START, Deployment
-from tests.helpers.project import ROOT
+from tests.helpers.project import ROOT, find_handler
 
 EVENTS = ROOT / "tests" / "events"
 REPORT = {
@@ -338,7 +338,7 @@ def test_the_golden_events_follow_one_another(cloud: Deployment):
 
 @pytest.mark.parametrize("name", ["enrol_device", "get_device_model", "add_device_report", "add_device_feedback"])
 def test_a_handler_is_called_after_its_route(name: str):
-    handler = (ROOT / "lambdas" / name / "handler.py").read_text()
+    handler = find_handler(name).read_text()
     assert handler.startswith(f'"""Route {event_of(name)["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
 
 

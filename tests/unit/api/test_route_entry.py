@@ -28,7 +28,7 @@ from tests.helpers.api.handlers import FOLDERS, served_by
 from tests.helpers.fakes.federation import PlayedRun
 from tests.helpers.fakes.feedback import IMAGE, waiting_feedback
 from tests.helpers.fakes.images import jpeg
-from tests.helpers.project import ROOT
+from tests.helpers.project import ROOT, find_handler
 
 EVENTS = sorted((ROOT / "tests" / "events" / "routes").glob("*.json"))
 #: test_console.py uses these.
@@ -46,7 +46,7 @@ SITES = [path for path in EVENTS if "site" in path.stem]
 
 
 def test_every_route_has_its_golden_event_and_its_handler() -> None:
-    sources = {name: (ROOT / "lambdas" / folder / "handler.py").read_text() for name, folder in FOLDERS.items()}
+    sources = {name: find_handler(folder).read_text() for name, folder in FOLDERS.items()}
     assert {path.stem for path in EVENTS} == {name for name, text in sources.items() if text.startswith('"""Route')}
 
 
@@ -65,7 +65,7 @@ def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     answer = api.play(event)
     assert answer.status == 200
     assert answer.headers["X-Content-Type-Options"] == "nosniff"
-    about = (ROOT / "lambdas" / FOLDERS[path.stem] / "handler.py").read_text().partition("\n")[0]
+    about = find_handler(FOLDERS[path.stem]).read_text().partition("\n")[0]
     assert about.startswith('"""Route')
     assert event["routeKey"] in about.partition(": `edgetrain.server.api.")[0]
 
@@ -217,7 +217,7 @@ def modules_of(names: list[str]) -> set[str]:
         "SHARED_ENDPOINT": "s",
         "PYTHONPATH": str(ROOT),
     }
-    paths = [str(ROOT / "lambdas" / name / "handler.py") for name in names]
+    paths = [str(find_handler(name)) for name in names]
     command = [sys.executable, "-c", IMPORT, *paths]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
     return set(json.loads(done.stdout.splitlines()[-1]))

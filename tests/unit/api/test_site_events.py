@@ -18,6 +18,7 @@ from edgetrain.storage.rows import TableRows
 from tests.helpers.api.contributing import EVENTS
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.devices import MemoryTable
+from tests.helpers.project import find_handler
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
@@ -28,7 +29,7 @@ def event_of(name: str) -> Any:
 
 def status_of(name: str, route: Route) -> int:
     event = event_of(name)
-    handler = (EVENTS.parents[2] / "lambdas" / name / "handler.py").read_text()
+    handler = find_handler(name).read_text()
     assert handler.startswith(f'"""Route {event["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
     event["requestContext"]["authorizer"]["lambda"]["token"] += name  # each change has its own token
     return int(serve_route(route)(event, FakeContext())["statusCode"])

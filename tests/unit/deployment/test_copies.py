@@ -52,6 +52,16 @@ def test_an_untouched_copy_is_brought_up_to_date(tmp_path: Path, files: dict[str
     assert {**found(tmp_path / "mine"), "cdk.json": b"{}"} == expected
 
 
+def test_a_folder_whose_files_have_moved_is_removed(tmp_path: Path, files: dict[str, bytes]) -> None:
+    lambdas = tmp_path / "mine" / "lambdas"
+    files["lambdas/start_run/handler.py"] = b"3"
+    write_application(lambdas.parent)
+    (lambdas / "start_run" / "__pycache__").mkdir()
+    files["lambdas/federated/start_run/handler.py"] = files.pop("lambdas/start_run/handler.py")
+    write_application(lambdas.parent)
+    assert [path.name for path in lambdas.iterdir()] == ["federated"]
+
+
 @pytest.mark.parametrize(
     ("name", "sentence"),
     [

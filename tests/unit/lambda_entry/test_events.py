@@ -16,14 +16,14 @@ from edgetrain.server.rounds.fail_run import fail_run
 from edgetrain.server.validation.inputs import parse_input
 from tests.helpers.api.handlers import FOLDERS
 from tests.helpers.fakes.stores import memory_stores
-from tests.helpers.project import ROOT
+from tests.helpers.project import ROOT, find_handler
 
 EVENTS = {path.stem: json.loads(path.read_text()) for path in sorted((ROOT / "tests" / "events").glob("*.json"))}
 
 
 def request_of(state: str) -> type[Contract]:
     """Return the contract of the handler of `state`: the first argument of `serve_state`."""
-    tree = ast.parse((ROOT / "lambdas" / state / "handler.py").read_text())
+    tree = ast.parse(find_handler(state).read_text())
     (call,) = (
         node for node in ast.walk(tree) if isinstance(node, ast.Call) and ast.unparse(node.func) == "serve_state"
     )

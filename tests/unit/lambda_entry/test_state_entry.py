@@ -23,7 +23,7 @@ from edgetrain.deployment.handlers.state_entry import SUMMING, AssumedClients, r
 from edgetrain.errors import KeyUnusable
 from edgetrain.storage.s3 import S3ObjectStore
 from tests.helpers.fakes.api import FakeContext
-from tests.helpers.project import ROOT
+from tests.helpers.project import ROOT, find_handler
 from tests.helpers.rounds.handlers import NAMES, STATES, Context
 
 ROLE = {
@@ -164,7 +164,7 @@ def test_each_client_has_its_own_session_and_all_share_boto3_clients(
 def modules_of(states: set[str]) -> set[str]:
     """Return the modules that a new process has imported when the handlers of `states` are ready."""
     environment = {**os.environ, **NAMES, **ROLE, **CENTRAL, "AWS_DEFAULT_REGION": "eu-west-1", "PYTHONPATH": str(ROOT)}
-    paths = [str(ROOT / "lambdas" / state / "handler.py") for state in sorted(states)]
+    paths = [str(find_handler(state)) for state in sorted(states)]
     command = [sys.executable, "-c", IMPORT, *paths]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
     return set(json.loads(done.stdout.splitlines()[-1]))

@@ -246,9 +246,9 @@ def test_the_code_layer_is_named_by_its_content(
 ) -> None:
     first = build_layers(AWS, tmp_path / "project", tmp_path).code
     project("tasks/builtin/digits.py", "import tensorflow")
-    project("rounds/.start_run.py.swp", "of an editor")
+    project("server/rounds/.start_run.py.swp", "of an editor")
     assert build_layers(AWS, tmp_path / "project", tmp_path).code == first, "what stays behind is no part"
-    project("rounds/start_run.py", "")
+    project("server/rounds/start_run.py", "")
     second = build_layers(AWS, tmp_path / "project", tmp_path).code
     assert second != first
     added = {name for name in names(second) - names(first) if "__pycache__" not in name}
