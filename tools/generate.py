@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from benchmarks import fleet_price
+from benchmarks.scale import fleet_price
 from edgetrain.common.quiet import quiet
 from edgetrain.sdk import schemas
 from edgetrain.server.api import openapi

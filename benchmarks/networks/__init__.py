@@ -1,4 +1,7 @@
-"""The networks that `benchmarks.step` measures. Each file is also a task file: `edgetrain tasks build benchmarks/networks/resnet8.py`."""
+"""The networks that `benchmarks.speed.step` measures.
+
+Each file is also a task file: `edgetrain tasks build benchmarks/networks/resnet8.py`.
+"""
 
 from typing import Final
 

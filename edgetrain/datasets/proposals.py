@@ -44,7 +44,7 @@ TEXT_NETWORKS: Final = (
     Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7),
 )
 TEXT_DECAY, TEXT_FEDSGD_DECAY = 0.2, 2 / 3
-#: For DP-SGD, where each further weight and step gets noise (`python -m benchmarks.site_budgets FOLDER --choose`).
+#: For DP-SGD, where each further weight and step gets noise (`python -m benchmarks.privacy.site_budgets FOLDER --choose`).
 DP_SGD_NETWORK: Final = Network(0, (), steps=2, batch=limits.WHOLE_BATCH, learning_rate=1.5)
 NOISY_ROUNDS: Final = 25
 #: A client's steps in a round are at least about its network's, and at most about MAX_STEPS, within the limits of epochs and batches.

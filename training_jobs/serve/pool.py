@@ -17,7 +17,7 @@ from training_jobs.serve.versions import Registry, Version
 Result = TypeVar("Result")
 
 #: An interpreter holds the mapped file and a packed copy of its weights, in float32 even if the file has fewer bits; a few layers'
-#: results at a time; and its own structures. The factors are upper estimates (benchmarks/serving_memory.py).
+#: results at a time; and its own structures. The factors are upper estimates (benchmarks/scale/serving_memory.py).
 MEMORY_PER_FILE_BYTE: Final = 6
 #: What a weight takes in addition if the file has only one byte for it.
 MEMORY_PER_WIDENED_WEIGHT: Final = 4

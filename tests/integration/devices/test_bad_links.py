@@ -11,8 +11,8 @@ import pytest
 from safetensors.numpy import load_file
 
 import edgetrain
-from benchmarks.breaking_link import BreakingLink
-from benchmarks.large_sites import STEP, TRAINER
+from benchmarks.scale.breaking_link import BreakingLink
+from benchmarks.scale.large_sites import STEP, TRAINER
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.identity import read_identity

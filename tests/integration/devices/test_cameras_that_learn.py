@@ -14,8 +14,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from benchmarks.devices import EDGETRAIN, Camera
-from benchmarks.photographs import score
+from benchmarks.accuracy.devices import EDGETRAIN, Camera
+from benchmarks.accuracy.photographs import score
 from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.images import AnnotatedImage

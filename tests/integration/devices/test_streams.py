@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from benchmarks.devices import Camera
+from benchmarks.accuracy.devices import Camera
 from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
 

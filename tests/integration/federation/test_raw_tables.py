@@ -17,7 +17,7 @@ import pytest
 from typer.testing import CliRunner
 
 import edgetrain
-from benchmarks.public_tables import TABLES, own_score, pooled_scores
+from benchmarks.accuracy.public_tables import TABLES, own_score, pooled_scores
 from edgetrain.cli.app import app
 from edgetrain.clients.device.data import DataFolder
 from edgetrain.contracts import TaskSpec

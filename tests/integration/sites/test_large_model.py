@@ -3,7 +3,7 @@
 import pytest
 
 import edgetrain
-from benchmarks.large_sites import measure
+from benchmarks.scale.large_sites import measure
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 import edgetrain
-from benchmarks.sites import as_simulated
+from benchmarks.speed.sites import as_simulated
 from edgetrain.clients.shared import layout
 from edgetrain.clients.site.groups import groups_of_numbers
 from edgetrain.datasets.public.hospitals import LABEL, tables

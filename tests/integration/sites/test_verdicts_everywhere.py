@@ -16,7 +16,7 @@ from sklearn import metrics as sk
 from sklearn.datasets import load_diabetes, load_digits, make_classification
 
 import edgetrain
-from benchmarks.sites import as_simulated
+from benchmarks.speed.sites import as_simulated
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.sites.serving import while_serving
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.pretrained import measure
+from benchmarks.accuracy.pretrained import measure
 from edgetrain import keys
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.errors import PackageMissing

@@ -12,7 +12,7 @@ from PIL import Image
 from safetensors.numpy import load_file
 
 import edgetrain
-from benchmarks.image_classes import divide_by_class
+from benchmarks.accuracy.image_classes import divide_by_class
 from edgetrain import backbones, keys
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 from edgetrain.common.reporter import Notes

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from benchmarks import fleet_price
+from benchmarks.scale import fleet_price
 from edgetrain import keys, limits
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import RequestRefused

@@ -5,7 +5,7 @@ from collections import defaultdict
 import numpy as np
 import pytest
 
-from benchmarks import drift
+from benchmarks.accuracy import drift
 from edgetrain.models.inference.predictor import Predictor
 from tests.helpers.project import ROOT
 

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks import step, step_build, step_report, step_turns
 from benchmarks.networks import DENSE, FILES, GROUPS, NAMES
-from benchmarks.step_figures import ALL, ONE, step_figures
-from benchmarks.step_turns import Work
+from benchmarks.speed import step, step_build, step_report, step_turns
+from benchmarks.speed.step_figures import ALL, ONE, step_figures
+from benchmarks.speed.step_turns import Work
 from benchmarks.tables import ROOT
 from tools import pages
 
@@ -174,7 +174,7 @@ def test_a_worker_replies_only_when_its_threads_rest(monkeypatch, capsys):
 def test_multiply_adds_are_those_of_the_definitions(shape, stack, first, others):
     from keras import Input, Sequential, layers
 
-    from benchmarks.step_count import multiply_adds
+    from benchmarks.speed.step_count import multiply_adds
 
     assert multiply_adds(Sequential([Input(shape), *stack(layers)])) == 2 * first + 3 * others
 
@@ -182,7 +182,7 @@ def test_multiply_adds_are_those_of_the_definitions(shape, stack, first, others)
 @pytest.mark.tensorflow
 def test_attention_in_a_layer_of_the_user_is_counted():
     from benchmarks.networks import text_transformer
-    from benchmarks.step_count import multiply_adds
+    from benchmarks.speed.step_count import multiply_adds
 
     block = 80 * (4 * 64 * 64 + 2 * 80 * 64 + 2 * 64 * 128)
     assert multiply_adds(text_transformer.model()) == 3 * (2 * block + 64 * 32 + 32 * 2)

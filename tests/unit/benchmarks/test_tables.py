@@ -54,7 +54,7 @@ def test_cells_replace_only_themselves(tmp_path):
 
 def test_each_table_has_its_markers_in_its_page():
     checked = 0
-    for script in (ROOT / "benchmarks").glob("*.py"):
+    for script in (ROOT / "benchmarks").rglob("*.py"):
         text = script.read_text()
         for page in re.findall(r'add_write_option\(parser, "(.*)"\)', text):
             for name in (

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.writers_files import write_leaf
+from benchmarks.speed.writers_files import write_leaf
 from tests.helpers.project import ROOT
 
 #: Imports a folder into a store that discards everything except what is read again, and prints the peak resident memory in kB.

@@ -2,7 +2,7 @@
 
 import pytest
 
-from benchmarks import fleet_price
+from benchmarks.scale import fleet_price
 from edgetrain import limits
 from tools import pages
 

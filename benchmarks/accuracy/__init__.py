@@ -1,0 +1,1 @@
+"""How good the models, the strategies and the judgements of drift are."""

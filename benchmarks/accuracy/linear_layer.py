@@ -1,0 +1,93 @@
+"""Compare `Linear` with scikit-learn's logistic regression on the same features: accuracy, calibration error and log loss.
+
+The folders are those of benchmarks.accuracy.image_classes and benchmarks.accuracy.public_tables. The learner's two sides are called
+directly.
+"""
+
+import argparse
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+from sklearn.linear_model import LogisticRegressionCV
+from sklearn.metrics import log_loss
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import StandardScaler
+from sklearn.utils.extmath import softmax
+
+from benchmarks.accuracy.boosted_trees import pool, read_split
+from benchmarks.accuracy.image_classes import compute_features
+from benchmarks.accuracy.public_tables import REAL_CLIENTS, TABLES
+from benchmarks.tables import add_write_option, markdown, show
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
+from edgetrain.federated.learners.base import Batch, Step
+from edgetrain.federated.learners.linear.learner import LinearLearner
+
+#: No rule was chosen on the last two.
+MEASURED_TABLES: Final = ("wisdm", "pendigits", "magic")
+BINS: Final = 10
+
+
+def read_sets(images: list[Path], tables: Path | None) -> Iterator[tuple[str, Batch, Batch]]:
+    """Yield each set's name, training examples and test examples."""
+    for folder in images:
+        x, names, tested = compute_features(folder)
+        y = np.unique(names, return_inverse=True)[1].astype(np.float32)
+        for step in (1, 8):
+            yield folder.name, Batch(x[~tested][::step], y[~tested][::step]), Batch(x[tested], y[tested])
+    if tables is not None:
+        for name in MEASURED_TABLES:
+            split = read_split(tables, (TABLES | REAL_CLIENTS)[name], 0)
+            yield name, pool(split.clients), split.test
+
+
+def compute_logits(train: Batch, x: Array) -> Array:
+    """Solve a layer, and return its outputs for `x`."""
+    features, classes, step = x.shape[1], int(train.y.max()) + 1, Step(1, 0)
+    spec = TaskSpec(
+        task="layer",
+        title="Layer",
+        model="model",
+        program_batch=1,
+        x=TensorSpec(name="x", shape=(features,)),
+        y=(TensorSpec(name="y", shape=()),),
+        weights=(TensorSpec(name="kernel", shape=(features, classes)), TensorSpec(name="bias", shape=(classes,))),
+        labels=tuple(map(str, range(classes))),
+        loss="softmax_cross_entropy",
+        client=ClientSettings(),
+    )
+    learner = LinearLearner(spec, {})
+    layer = learner.compute_next_model({}, learner.compute_sums({}, train, step).sums, step)
+    return np.asarray(x @ layer["kernel"] + layer["bias"], np.float64)
+
+
+def score(probabilities: Array, y: Array) -> tuple[str, str, str]:
+    """Return the accuracy, the expected calibration error of the likeliest class, and the log loss."""
+    confidence, is_right = probabilities.max(1), probabilities.argmax(1) == y
+    error = np.abs(np.bincount(np.ceil(confidence * BINS).astype(int), confidence - is_right)).sum() / len(y)
+    return f"{100 * is_right.mean():.1f}", f"{100 * error:.1f}", f"{log_loss(y, probabilities):.2f}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("python -m benchmarks.accuracy.linear_layer", description=__doc__)
+    parser.add_argument("--images", type=Path, nargs="+", default=[], metavar="FOLDER")
+    parser.add_argument("--tables", type=Path, metavar="FOLDER")
+    add_write_option(parser, "benchmarks/README.md")
+    options, rows = parser.parse_args(), []
+    if not (options.images or options.tables):
+        parser.error("expected --images or --tables")
+    for name, train, test in read_sets(options.images, options.tables):
+        search = LogisticRegressionCV(Cs=np.logspace(-3, 2, 6), scoring="neg_log_loss", max_iter=1000)
+        reference = make_pipeline(StandardScaler(), search).fit(train.x, train.y).predict_proba(test.x)
+        pairs = zip(score(softmax(compute_logits(train, test.x)), test.y), score(reference, test.y), strict=True)
+        rows.append([f"`{name}`", *(f"{size:,}" for size in train.x.shape), *(cell for pair in pairs for cell in pair)])
+    head = ["data", "examples", "features"]
+    for figure in ("accuracy, %", "calibration error, %", "log loss"):
+        head += [figure, f"peer's {figure}"]
+    show(markdown(head, rows), "linear layer", options.write)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""The time of a whole round, on one reference work."""

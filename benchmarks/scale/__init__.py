@@ -1,0 +1,1 @@
+"""Many clients, large fleets and large models."""

@@ -1,0 +1,220 @@
+"""Estimate the cost on AWS of an idle fleet: `python -m benchmarks.scale.fleet_price [--devices 1000] [--detectors | --both] [--json]`.
+
+No cloud is needed: list prices (`edgetrain/server/reports/prices.py`), without any free tier, are multiplied by what the requests use. The
+result is compared with a fleet whose devices ask every 30 seconds. Intervals, caches and samples are those of the code. Durations and
+sizes are assumptions, which are printed with the figures.
+"""
+
+import argparse
+import json
+import math
+from collections import Counter
+from pathlib import Path
+from typing import Any, Final
+
+from rich.console import Console
+from rich.table import Table
+
+from edgetrain import limits
+from edgetrain.clients.device.api import SPARE_SECONDS
+from edgetrain.clients.device.http import MAX_IDLE_SECONDS
+from edgetrain.federated.fleet.pace import COUNTED_SECONDS, RENEWED_SECONDS, SAMPLE
+from edgetrain.federated.fleet.sleep import compute_idle_pause
+from edgetrain.server.api.rounds import pacing
+from edgetrain.server.api.routes.base import SMALL_MB
+from edgetrain.server.reports import prices
+from tools import pages
+
+PAGE: Final = Path(__file__).parents[2] / "docs" / "devices.md"
+DAY_SECONDS: Final = 86_400
+MONTH_SECONDS: Final = 30 * DAY_SECONDS
+WORK, MODEL = "GetNextTask", "GetDeviceModel"
+FLEETS: Final = {"wait for work": (WORK,), "run a model": (MODEL,), "do both": (WORK, MODEL)}
+#: Assumed for warm functions.
+SECONDS: Final = {WORK: 0.020, MODEL: 0.010, "AddDeviceReport": 0.025, "AuthoriseDevice": 0.010, "tick": 0.050}
+#: Assumed: the share of cold starts, which AWS puts below this; their billed time; and at least one for each function in this time.
+COLD_SHARE, COLD_SECONDS, WARM_SECONDS = 0.01, 1.5, 600
+#: Assumed for one request: the API's access log with the lines of both functions; the answer; the certificates of a new connection.
+LOG_BYTES, ANSWER_BYTES, HANDSHAKE_BYTES = 1_400, 500, 5_000
+#: Read units, write units: a poll for work without its check-in, a poll for a model, and a report.
+UNITS: Final = {WORK: (1.5, 0), MODEL: (1, 0), "AddDeviceReport": (1, 2)}
+#: Assumed: processes of a function that keep a copy of the fleet's sample, and its rows in a read unit.
+PROCESSES, ROWS_IN_UNIT = 5, 14
+#: Assumed: the size of a device's counts of a day, which fits about 20 columns. Its row with the baseline has three times as much.
+COUNTS_KB: Final = 4
+#: WatchFleet and RunSchedules, and the queries of each while nothing is due.
+TICKS, TICK_QUERIES = 2, 3
+PRICES: Final = {
+    "API Gateway: requests": prices.HTTP_API_REQUEST,
+    "API Gateway: data out": prices.DATA_OUT_GB,
+    "Lambda: the routes and the authoriser": prices.LAMBDA_REQUEST,
+    "Lambda: their time": prices.LAMBDA_GB_SECOND,
+    "Lambda: cold starts": prices.LAMBDA_GB_SECOND,
+    "DynamoDB: reads": prices.DYNAMODB_READ_UNIT,
+    "DynamoDB: writes": prices.DYNAMODB_WRITE_UNIT,
+    "the sample: reads": prices.DYNAMODB_READ_UNIT,
+    "the sample: writes": prices.DYNAMODB_WRITE_UNIT,
+    "shared counts: reads": prices.DYNAMODB_READ_UNIT,
+    "shared counts: writes": prices.DYNAMODB_WRITE_UNIT,
+    "shared counts: judging": prices.LAMBDA_GB_SECOND,
+    "ticks: calls": prices.LAMBDA_REQUEST,
+    "ticks: their time": prices.LAMBDA_GB_SECOND,
+    "ticks: reads": prices.DYNAMODB_READ_UNIT,
+    "CloudWatch: logs": prices.LOGS_GB,
+    "CloudWatch: logs, kept for a month": prices.LOGS_GB_MONTH,
+    "CloudWatch: metrics": prices.METRIC_MONTH,
+}
+
+
+def compute_pause(devices: int, route: str, routes: int = 1, *, is_awake: bool = False) -> float:
+    """Return the pause that the API requests on a route, in a fleet that polls this many `routes`."""
+    rate, sleep = limits.CHECK_INS_A_SECOND / routes / devices, 0 if is_awake else compute_idle_pause(devices)
+    if route == WORK:
+        return max(limits.IDLE_PAUSE_SECONDS, sleep, 1 / rate)
+    reports = min(rate / 2, 1 / limits.DEVICE_REPORT_SECONDS)
+    return max(limits.DEVICE_POLL_SECONDS, sleep, 1 / (rate - reports))
+
+
+def estimate_polls(
+    devices: int, route: str, pause: float, routes: int = 1, *, is_awake: bool = False
+) -> dict[str, float]:
+    """Return what the polls of one route and their reports use in a second, in the units of `PRICES`."""
+    # A device adds its jitter to a requested pause, and varies its own interval in both directions.
+    is_requested = route == WORK or pause > limits.DEVICE_POLL_SECONDS
+    seconds = pause * (1 + limits.DEVICE_JITTER / 2) if is_requested else pause
+    polls, reports = devices / seconds, 0.0
+    calls = {route: polls}
+    if route == MODEL:
+        between = limits.IDLE_REPORT_SECONDS if is_requested and not is_awake else limits.DEVICE_REPORT_SECONDS
+        reports = calls["AddDeviceReport"] = devices / max(seconds, between) + devices / DAY_SECONDS
+    reads, writes = (sum(UNITS[name][part] * rate for name, rate in calls.items()) for part in (0, 1))
+    # Rare polls miss the authoriser's cache, renew their check-in, and open a connection. Each new token misses the cache, too.
+    misses = 1 / limits.DEVICE_AUTHORISED_SECONDS + 1 / (limits.DEVICE_TOKEN_SECONDS - SPARE_SECONDS)
+    authorised = calls["AuthoriseDevice"] = min(polls, devices * misses) + reports
+    kept = min(polls, devices / limits.CHECK_IN_KEPT_SECONDS) if route == WORK else 0
+    connections = polls if pause * (1 + limits.DEVICE_JITTER) > MAX_IDLE_SECONDS else 0
+    cold = {name: min(rate, max(COLD_SHARE * rate, 1 / WARM_SECONDS)) for name, rate in calls.items()}
+    # A process reads the whole sample at its start, when its copy is old, and after some writes of its own.
+    sampled = min(devices, SAMPLE / routes) / max(seconds, COUNTED_SECONDS - RENEWED_SECONDS)
+    rows = routes * sampled * (pause * (1 + limits.DEVICE_JITTER) + COUNTED_SECONDS)
+    copies = cold[route] + PROCESSES / max(pacing.FRESH_SECONDS, rows / pacing.ROWS_A_SECOND)
+    copies += sampled / max(pacing.MIN_GROWTH, pacing.GROWTH * rows)
+    appointments = min(polls, cold[route] + PROCESSES / pacing.APPOINTMENTS_FRESH_SECONDS)
+    logged = (polls + reports) * LOG_BYTES / prices.BYTES_PER_GB
+    return {
+        "API Gateway: requests": polls + reports,
+        "API Gateway: data out": ((polls + reports) * ANSWER_BYTES + connections * HANDSHAKE_BYTES)
+        / prices.BYTES_PER_GB,
+        "Lambda: the routes and the authoriser": sum(calls.values()),
+        "Lambda: their time": prices.gb_seconds(SMALL_MB, sum(SECONDS[name] * rate for name, rate in calls.items())),
+        "Lambda: cold starts": prices.gb_seconds(SMALL_MB, COLD_SECONDS * sum(cold.values())),
+        "DynamoDB: reads": reads + authorised + kept + appointments,
+        "DynamoDB: writes": writes + kept,
+        "the sample: reads": min(polls, copies) * math.ceil(rows / ROWS_IN_UNIT) / 2,  # not strongly consistent
+        "the sample: writes": sampled,
+        "CloudWatch: logs": logged,
+        "CloudWatch: logs, kept for a month": logged,
+        "CloudWatch: metrics": (len(calls) - 1) / MONTH_SECONDS,  # the routes' cold starts
+    }
+
+
+def estimate_watching(sharing: int) -> dict[str, float]:
+    """Return what the ticks use in a second, if this many devices share their counts. The fleet is judged once an hour."""
+    ticks, parts = TICKS / limits.TICK_SECONDS, sharing / DAY_SECONDS
+    judged = parts + sharing / 3_600
+    return {
+        "shared counts: reads": (parts + 3 * judged) * COUNTS_KB / 4,
+        "shared counts: writes": parts
+        * (2 + 3)
+        * COUNTS_KB,  # a part is put and deleted, and the device's row replaced
+        "shared counts: judging": prices.gb_seconds(
+            limits.TICK_MEMORY_MB, parts * SECONDS["tick"] + judged * SECONDS[MODEL]
+        ),
+        "ticks: calls": ticks,
+        "ticks: their time": prices.gb_seconds(
+            limits.TICK_MEMORY_MB, ticks * (SECONDS["tick"] + COLD_SHARE * COLD_SECONDS)
+        ),
+        "ticks: reads": ticks * TICK_QUERIES,
+        "CloudWatch: metrics": (2 if sharing else 1) / MONTH_SECONDS,  # the distance, and the authoriser's cold starts
+    }
+
+
+def price_month(
+    devices: int, routes: tuple[str, ...], *, is_awake: bool = False, every: float | None = None
+) -> dict[str, Any]:
+    """Return the calculation for a month. A row's `amount` is for one request."""
+    used: Any = Counter(estimate_watching(devices if MODEL in routes else 0))
+    pauses = {route: every or compute_pause(devices, route, len(routes), is_awake=is_awake) for route in routes}
+    for route, pause in pauses.items():
+        used.update(estimate_polls(devices, route, pause, len(routes), is_awake=is_awake))
+    requests = used["API Gateway: requests"]
+    dollars = {what: round(price.of(used[what] * MONTH_SECONDS), 2) for what, price in PRICES.items()}
+    rows = [
+        {"what": what, "amount": round(used[what] / requests, 9), "unit": PRICES[what].unit, "dollars": cost}
+        for what, cost in dollars.items()
+    ]
+    return {
+        "every_seconds": max(pauses.values()),
+        "requests": round(requests * MONTH_SECONDS),
+        "rows": rows,
+        "dollars": round(sum(dollars.values()), 2),
+    }
+
+
+def table() -> str:
+    """Return the manual's table."""
+    lines = [
+        "| devices | that | idle, they poll every | dollars for an idle month | dollars for a day awake |",
+        "| ---: | --- | ---: | ---: | ---: |",
+    ]
+    for kind, routes in FLEETS.items():
+        for devices in (10, 100, 1_000, 100_000) if len(routes) == 1 else (1_000,):
+            idle, awake = price_month(devices, routes), price_month(devices, routes, is_awake=True)
+            seconds = idle["every_seconds"]
+            every = f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
+            lines.append(f"| {devices:,} | {kind} | {every} | {idle['dollars']:,.0f} | {awake['dollars'] / 30:,.2f} |")
+    return "\n".join(lines)
+
+
+def write() -> None:
+    """Write the table into the manual."""
+    pages.put(PAGE, table(), "fleet price")
+
+
+def main() -> None:
+    """Read the arguments, calculate, and print."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--devices", type=int, default=100_000)
+    kinds = parser.add_mutually_exclusive_group()
+    for flag, kind, about in (("--detectors", "run a model", "do not train"), ("--both", "do both", "wait for work")):
+        kinds.add_argument(
+            flag, dest="kind", action="store_const", const=kind, help=f"the devices run a model, and {about}"
+        )
+    parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    arguments = parser.parse_args()
+    devices, routes = arguments.devices, FLEETS[arguments.kind or "wait for work"]
+    requested = price_month(devices, routes)
+    often = price_month(devices, routes, is_awake=True, every=limits.IDLE_PAUSE_SECONDS)
+    if arguments.json:
+        print(json.dumps({"devices": devices, "seconds": SECONDS, "as_told": requested, "every_30_s": often}, indent=2))
+        return
+    shown = Table("for each request", "amount", "unit", "$ a month", f"$ if every {limits.IDLE_PAUSE_SECONDS} s")
+    for row, other in zip(requested["rows"], often["rows"], strict=True):
+        shown.add_row(
+            row["what"], f"{row['amount']:g}", row["unit"], f"{row['dollars']:,.2f}", f"{other['dollars']:,.2f}"
+        )
+    shown.add_row("together", "", "", f"{requested['dollars']:,.2f}", f"{often['dollars']:,.2f}")
+    console = Console(width=140)
+    console.print(shown)
+    console.print(
+        f"{devices:,} devices that pause for {requested['every_seconds']:,.0f} s and their jitter make {requested['requests'] / 1e6:,.1f} "
+        f"million requests in 30 days, without traces. Assumed for each: {LOG_BYTES:,} bytes of logs, {ANSWER_BYTES} for the answer, and "
+        f"{HANDSHAKE_BYTES:,} for a new connection. Functions take "
+        + ", ".join(f"{1000 * seconds:g} ms ({name})" for name, seconds in SECONDS.items())
+        + f", in {PROCESSES} processes each; at least {COLD_SHARE:.0%} of the calls are cold starts of {COLD_SECONDS} s. Each device that "
+        f"runs a model shares {COUNTS_KB} KB of counts a day. Prices of {prices.DATE}, {prices.REGION}, without any free tier."
+    )
+
+
+if __name__ == "__main__":
+    main()
