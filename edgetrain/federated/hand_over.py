@@ -1,6 +1,6 @@
 """The number of rounds that one execution runs: Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
 
-Counted in histories without retries (tests/unit/cdk/test_hand_over.py counts again):
+Counted in histories without retries (tests/unit/deployment/constructs/test_hand_over.py counts again):
 
 - a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its own execution;
 - a hand-over: 8 (6 of the task that waits, 2 of the Choice);

@@ -290,7 +290,7 @@ def test_the_images_layer_supports_the_accepted_formats(opt: Path) -> None:
 def test_a_site_reads_its_data_with_five_layers(archives: LayerArchives, tmp_path: Path) -> None:
     assert len(OF_A_SITE) == 5
     unpack(archives, OF_A_SITE, tmp_path / "opt")
-    workbook = PROJECT / "tests" / "unit" / "tables" / "porch.xls"
+    workbook = PROJECT / "tests" / "unit" / "inputs" / "tables" / "porch.xls"
     command = [sys.executable, "-I", "-S", "-c", SITE, str(tmp_path / "opt" / "python"), str(workbook)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr

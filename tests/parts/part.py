@@ -12,10 +12,19 @@ from tests.parts.repeats import REPEATS
 
 #: Every test in these files is part of `make test`, unless it has the mark `slow`.
 PRIVACY_AND_ACCESS = (
-    *("tests/unit/site/*", "tests/unit/owner/*", "tests/unit/federated/masking/*", "tests/integration/grants/*"),
+    *(
+        "tests/unit/clients/site/*",
+        "tests/unit/clients/shared/*",
+        "tests/unit/federated/masking/*",
+        "tests/integration/grants/*",
+    ),
     *("*privacy*", "*private_runs*", "*private_steps*", "*dp_sgd*", "*noise*", "*accounting*", "*redaction*"),
     *("*/test_masked_r*", "*/test_protect.py", "*/test_one_extreme_client.py", "*/test_device_policy.py"),
-    *("tests/unit/sdk/test_erasure.py", "tests/unit/fleet/test_tokens.py", "tests/unit/stores/test_sessions.py"),
+    *(
+        "tests/unit/sdk/test_erasure.py",
+        "tests/unit/federated/fleet/test_tokens.py",
+        "tests/unit/server/state/test_sessions.py",
+    ),
     *("tests/integration/api/test_gateway.py", "tests/integration/cloud/test_sign_in.py", "*/test_removal.py"),
     *(
         f"tests/infrastructure/test_{name}.py"

@@ -16,7 +16,7 @@ def _integration(names: str) -> tuple[str, ...]:
     return tuple(f"tests/integration/{name}/" for name in names.split())
 
 
-UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/runtime/native/", "tests/unit/tasks/"
+UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/models/runtime/native/", "tests/unit/tasks/"
 OF_SITES, OF_API, OF_CLI = _integration("sites devices"), _integration("api cloud"), _integration("cli")
 MODELS = (
     *_packages("models/runtime tasks"),

@@ -1,6 +1,5 @@
-"""The public names, and the earlier names of moved modules."""
+"""The public names."""
 
-import importlib
 import inspect
 import json
 import re
@@ -10,7 +9,6 @@ import sys
 import pytest
 
 import edgetrain
-from edgetrain.moved import MOVED
 from tests.helpers.project import ROOT
 
 
@@ -47,28 +45,3 @@ def test_a_type_checker_knows_the_public_names_and_no_others(tmp_path):
         [sys.executable, "-m", "mypy", program], cwd=ROOT, capture_output=True, text=True, check=False
     )
     assert re.findall(r"program.py:(\d): error.*\[(.*)\]", done.stdout) == [("3", "attr-defined"), ("4", "call-arg")]
-
-
-@pytest.mark.parametrize(
-    ("earlier", "current"),
-    [
-        *MOVED.items(),
-        ("edgetrain.local.process", "edgetrain.deployment.process"),
-    ],
-)
-def test_an_earlier_name_imports_the_same_module(earlier, current):
-    module = importlib.import_module(earlier)
-    assert module is importlib.import_module(current)
-    assert module.__name__ == module.__spec__.name == current
-
-
-def test_an_earlier_name_does_not_hide_a_package_of_today():
-    from edgetrain.client import models
-
-    assert models.__name__ == "edgetrain.sdk.models.registry"
-    assert importlib.import_module("edgetrain.sdk").models.__name__ == "edgetrain.sdk.models"
-
-
-def test_a_module_that_never_existed_is_missing():
-    with pytest.raises(ModuleNotFoundError, match=r"edgetrain\.client\.nothing"):
-        importlib.import_module("edgetrain.client.nothing")

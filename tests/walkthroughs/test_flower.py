@@ -61,5 +61,5 @@ def test_an_app_with_a_client_fn_runs_with_its_mods_and_its_lifespan(python: Pat
 
 
 def test_the_tests_of_the_stand_in_pass_with_flower_itself(python: Path) -> None:
-    words = python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/unit/runtime/test_flower_apps.py"
+    words = python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/unit/models/runtime/test_flower_apps.py"
     subprocess.run([*words, "-k", "configurations or fault"], check=True, cwd=ROOT)

@@ -6,7 +6,7 @@ function imageOf(isInk: (x: number, y: number) => boolean, paper: number, pen: n
   return { width: 40, height: 30, data: Uint8ClampedArray.from({ length: 4 * 40 * 30 }, (_, at) => level(at)) };
 }
 
-// tests/unit/prediction/test_characters.py has the same numbers.
+// tests/unit/inputs/images/test_characters.py has the same numbers.
 test.each([
   [240, 30, 3, 20],
   [10, 200, 15, 1],

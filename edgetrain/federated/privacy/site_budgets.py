@@ -6,7 +6,7 @@ A noisy metric is the Gaussian mechanism on the counts of right and wrong answer
 - Sensitivity: 1, because an example is in one of the two counts.
 - Sampling: none.
 - Accountant: the Renyi filter of `examples`, as one step of DP-SGD with the sampling rate 1.
-- Test: `tests/unit/site/test_budgets.py`.
+- Test: `tests/unit/clients/site/test_budgets.py`.
 """
 
 from collections.abc import Sequence

@@ -31,7 +31,8 @@ checks.ensure_resource_availability.enabled = false
 EXAMPLES = 20
 #: Routes that require tokens signed by a device's own key (tests/integration/devices). Enrolment registers that key, without a token.
 DEVICES = "/device/(?!enrolment)"
-#: Routes that would change the versions, devices and sites of other tests (tests/unit/api/test_every_route.py sends them such requests).
+#: Routes that would change the versions, devices and sites of other tests (tests/unit/server/api/test_every_route.py sends them such
+#: requests).
 CHANGING = "/(promotions|rollout|rollback|suspend|resume|revoke)"
 
 

@@ -319,7 +319,7 @@ def of_the_api(statement: Statement) -> bool:
     is_used &= not (
         statement.actions == ("dynamodb:Query",) and "GetNextTask" in statement.role and "TICKETS" in statement.text
     )
-    # Only a fleet that is large enough to sleep reads appointments (tests/unit/api/test_pace.py).
+    # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
     is_used &= not (statement.actions == ("dynamodb:Query",) and keys.DYNAMO_APPOINTMENTS in statement.text)
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
     is_used &= not ("DownloadModel" in statement.role and "run.json" in statement.text)

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from edgetrain.contracts import ROBUST_RULES, STRATEGY_DEFAULTS, WITH_CLIENT_SIDE, StrategySettings
 from edgetrain.federated.strategies import FedAdagrad, FedAvg, FedAvgM, Strategy, Sums, get_strategy, state_names
 
-#: The others are in test_robust_rules.py and tests/unit/rounds/test_client_halves.py.
+#: The others are in test_robust_rules.py and tests/unit/server/rounds/test_client_halves.py.
 NAMES = sorted(STRATEGY_DEFAULTS.keys() - ROBUST_RULES - WITH_CLIENT_SIDE)
 ADAPTIVE = ["fedadagrad", "fedadam", "fedyogi"]
 F, M = 4, 4

@@ -25,7 +25,7 @@ def whole_parts(changed):
 @pytest.mark.parametrize(
     ("changed", "names"),
     [
-        (["README.md", "tests/unit/api/test_runs.py"], set()),
+        (["README.md", "tests/unit/server/api/test_runs.py"], set()),
         (["edgetrain/models/runtime/native/source/passes.c"], {"engines", "tasks", "accuracy", "judges"}),
         (["examples/lora/run.sh"], {f"walkthrough-{name}" for name in table.OF_FRAMEWORKS}),
         (["web/src/main.ts"], {"e2e"}),

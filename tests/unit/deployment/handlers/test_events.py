@@ -32,7 +32,7 @@ def request_of(state: str) -> type[Contract]:
 
 
 def test_every_function_has_its_event() -> None:
-    """Events of routes are in tests/events/routes (tests/unit/api/test_route_entry.py), those of authorizers in
+    """Events of routes are in tests/events/routes (tests/unit/server/api/test_route_entry.py), those of authorizers in
     tests/events/authorisers.
     """
     routes = {path.stem for path in (ROOT / "tests" / "events").glob("*/*.json")}

@@ -21,6 +21,7 @@ from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.sdk.sites.checking import ONLY_HERE
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.helpers.fakes.programs import SPEC
+from tests.helpers.project import ROOT
 from tests.helpers.sites.servers import DATA, KEEPER, here, invitation, server
 
 __all__ = ["here"]  # fixtures
@@ -248,7 +249,7 @@ def test_the_check_finds_data_that_do_not_fit(given, sentence):
 
 
 def test_the_manual_has_every_setting_of_a_policy():
-    docs = Path(__file__).parents[3] / "docs"
+    docs = ROOT / "docs"
     page = (docs / "site_policy.md").read_text() + (docs / "reference/policy.md").read_text()
     settings = {*SitePolicy.model_fields, *TaskPolicy.model_fields, *SiteData.model_fields} - {"tasks", "read"}
     assert {name for name in settings if f"`{name}`" not in page} == set()

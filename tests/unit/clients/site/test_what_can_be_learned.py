@@ -2,7 +2,6 @@
 
 import re
 from dataclasses import replace
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -12,6 +11,7 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import weights
 from edgetrain.models.runtime.programs import load_built
 from edgetrain.tasks.compiler.building import load_or_build
+from tests.helpers.project import ROOT
 from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.sites.operator import SITES, Operator, examples_of
 from tests.helpers.sites.peers import pin_all
@@ -79,7 +79,7 @@ def rows_of(*sites: str) -> int:
 
 
 def test_the_table_has_these_rows():
-    page = Path(__file__).parents[3].joinpath("docs/site_policy.md").read_text()
+    page = ROOT.joinpath("docs/site_policy.md").read_text()
     assert re.findall(r"(?m)^\| \*\*(\w+)\*\*", page) == [*POLICIES]
 
 

@@ -40,7 +40,8 @@ TESTS = {
 def test_each_statement_has_a_test():
     assert re.findall(r"(?m)^\| \*([^*]+)\* \|", (ROOT / "docs/site_policy.md").read_text()) == [*TESTS]
     sources = "".join(
-        (ROOT / "tests/unit" / name).read_text() for name in ("site/test_statements.py", "api/test_downloads.py")
+        (ROOT / "tests/unit" / name).read_text()
+        for name in ("clients/site/test_statements.py", "server/api/test_downloads.py")
     )
     assert [name for name in TESTS.values() if f"def {name}(" not in sources] == []
 

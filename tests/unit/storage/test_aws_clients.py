@@ -2,7 +2,6 @@
 
 import re
 import time
-from pathlib import Path
 
 import pytest
 
@@ -11,8 +10,8 @@ from edgetrain.storage.aws_clients import ClientOptions, create_client
 from localcloud.iam.signatures import verify_signature
 from localcloud.loopback import environ_of, session_with
 from localcloud.wsgi import Request
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 CALLS = {
     "s3": ("put_object", {"Bucket": "bucket", "Key": "a:b c", "Body": b"body"}),
     "dynamodb": ("list_tables", {}),

@@ -9,6 +9,7 @@ import pytest
 from edgetrain.common.application import places
 from edgetrain.common.application.copies import SUMS, write_application
 from edgetrain.errors import UsageError
+from tests.helpers.project import ROOT
 
 
 @pytest.fixture
@@ -50,7 +51,7 @@ def test_an_application_with_the_earlier_layout_keeps_its_data_and_is_refused(in
 
 
 def test_an_editable_installation_has_its_checkout(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    checkout = Path(__file__).parents[3]
+    checkout = ROOT
     monkeypatch.setattr(places, "CHECKOUT", checkout)
     assert places.project_dir() == places.application_dir() == checkout
 

@@ -42,12 +42,12 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
     made_by_two = {"already_reviewed", "run_input_differs"}  # test_feedback.py, test_runs.py
     devices = {"enrolment_refused", "not_rolled_out", "token_for_reading", "token_used"}  # test_devices.py
     devices |= {"version_closed"}  # test_downloads.py
-    devices |= {"upgrade_needed"}  # tests/unit/device/test_inputs.py
+    devices |= {"upgrade_needed"}  # tests/unit/clients/device/test_inputs.py
     rounds = {code_of_update(update.__name__) for update in UPDATES} | {  # test_contributions.py
         *("client_set_aside", "too_many_browsers", "ticket_unknown", "ticket_of_another", "ticket_used"),
         *("update_late", "update_too_large"),
     }
-    sites = {"not_a_site", "not_a_device"}  # tests/unit/site/test_membership.py
+    sites = {"not_a_site", "not_a_device"}  # tests/unit/clients/site/test_membership.py
     operators = {  # test_console.py, test_releases.py, test_fleet.py
         *("not_an_operator", "not_a_detector", "worse_than_constant", "promotion_not_found", "version_damaged"),
         *("signing_disabled", "nothing_to_roll_back", "rollout_changed"),
