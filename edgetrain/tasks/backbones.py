@@ -138,3 +138,27 @@ def cepstra(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model
     from edgetrain.tasks.sound import build_kernel_network
 
     return build_kernel_network(samples, highest_hz)
+
+
+def mute_silence(
+    features: "keras.KerasTensor", sound: "keras.KerasTensor", *, below_db: float, edge: int = 0
+) -> "keras.KerasTensor":
+    """Return the features of a sound, with zeros if it is inaudible, or steady and quieter than `below_db`, relative to full scale.
+
+    The first and last `edge` samples of the sound do not count.
+    """
+    from edgetrain.tasks.sound import MuteSilence
+
+    return MuteSilence(below_db, edge)(features, sound)
+
+
+def answer_silence(
+    logits: "keras.KerasTensor", features: "keras.KerasTensor", labels: Sequence[str]
+) -> "keras.KerasTensor":
+    """Return the logits, with a fixed answer for the examples whose `features` `mute_silence` has set to zero.
+
+    That answer is the class named background or silence among the `labels`. Without one, all classes are equally likely.
+    """
+    from edgetrain.tasks.sound import AnswerSilence
+
+    return AnswerSilence(labels)(logits, features)

@@ -9,6 +9,7 @@ from edgetrain import limits
 from edgetrain.common.whole_files import write_files
 from edgetrain.deployment.constructs.least_privilege_function import find_handler_folder, to_folder_name
 from edgetrain.deployment.constructs.rounds import STATES_READING_SEEDS
+from edgetrain.errors import UsageError
 from edgetrain.server.reports.costs import MEMORY_MB
 from stacks.project import PROJECT
 from tests.helpers.templates.functions import (

@@ -6,6 +6,7 @@ No test of privacy or access belongs here.
 E2E, INTEGRATION, WALKTHROUGHS = "tests/e2e/", "tests/integration/", "tests/walkthroughs/"
 VIEWS = f"{E2E}test_views.py::test_"
 VERDICTS = f"{INTEGRATION}sites/test_verdicts_everywhere.py::test_the_"
+WRITTEN = f"{INTEGRATION}tasks/test_written_files.py::test_"
 OWN_TRAINER = f"{WALKTHROUGHS}test_own_trainer.py::test_"
 
 #: A test -> the one that runs in any case. Both are the beginnings of pytest's ids.
@@ -22,6 +23,7 @@ REPEATS = {
     f"{VERDICTS}figures_are_the_same_by_every_entrance[shapes]": f"{VERDICTS}figures_are_the_same_by_every_entrance[faults]",
     f"{VERDICTS}commands_of_a_report_give_the_same_data_and_the_same_model[--images": f"{VERDICTS}commands_of_a_report",
     f"{INTEGRATION}cli/test_resuming.py::test_two_concurrent_clouds": f"{INTEGRATION}federation/test_runs.py::test_the_same_input",
+    f"{WRITTEN}the_model_of_every": f"{WRITTEN}a_trained_sound_model",
     "tests/infrastructure/test_generate.py": "tests/unit/tools/test_golden.py",
     "tests/platforms/test_posix.py::test_a_cloud_trains": "localcloud/tests/unit/test_system.py",
 }

@@ -135,12 +135,10 @@ model_name = "{network}"
 def model():
     from keras import Input, Model, layers
 
-    from edgetrain.tasks.sound import AnswerSilence, MuteSilence
-
     sound = Input(input_kind.shape)
     features = edgetrain.backbones.{backbone}(input_kind.window, highest_hz=highest_hz)(sound)
-    features = MuteSilence(silence_db, edge)(features, sound)
+    features = edgetrain.backbones.mute_silence(features, sound, below_db=silence_db, edge=edge)
     logits = layers.Dense(len(labels), kernel_initializer="zeros")(features)
     # Silence gets the class named background or silence. Without one, all classes are equally likely.
-    return Model(sound, AnswerSilence(labels)(logits, features))
+    return Model(sound, edgetrain.backbones.answer_silence(logits, features, labels))
 '''

@@ -32,6 +32,7 @@ from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 from edgetrain.tasks.copies import own_classes
 from edgetrain.tasks.export.half_exports import save_keras_model
+from edgetrain.tasks.export.inlining import inline_our_layers
 from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.models import adapt_to_examples, append_activation
 from edgetrain.tasks.tensorflow_internals import ConverterError
@@ -85,6 +86,7 @@ def write_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
         written(path) as fresh,
         explain_saving_errors(SAVING_REMEDY),
     ):
+        model = inline_our_layers(model)
         save_keras_model(model, fresh)
         check_keras_file(fresh, model, spec, frozen)
 

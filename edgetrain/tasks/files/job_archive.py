@@ -63,12 +63,14 @@ def _saved_model(task: Task) -> dict[str, bytes]:
     from edgetrain.tasks.compiler.exporting import seeded
     from edgetrain.tasks.compiler.specs import INITIAL_SEED
     from edgetrain.tasks.export.half_exports import save_keras_model
+    from edgetrain.tasks.export.inlining import inline_our_layers
     from edgetrain.tasks.keras_internals import layers_within
 
     with quiet(), tempfile.TemporaryDirectory() as folder:
         path = Path(folder, MODEL)
         try:
-            save_keras_model(model := seeded(next(iter(task.models().values())), INITIAL_SEED), path)
+            model = inline_our_layers(seeded(next(iter(task.models().values())), INITIAL_SEED))
+            save_keras_model(model, path)
             keras.models.load_model(path)
         except (NotImplementedError, TypeError, ValueError):
             # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.

@@ -130,7 +130,7 @@ def _task_in(module: ModuleType, path: Path) -> Task:
         ) from error
     if short is None:
         raise TaskInvalid(
-            f"{path} does not define a task: expected one class of edgetrain.tasks.base.Task, or a function `model` that "
+            f"{path} does not define a task: expected one class of edgetrain.Task, or a function `model` that "
             "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees()`"
         )
     return _checked(short, str(path))
@@ -182,7 +182,7 @@ def task_of_entry_point(point: EntryPoint) -> Task:
     except Exception as error:
         raise TaskInvalid(f"{where} cannot be imported: {reason_of(error)}") from error
     if not (isinstance(loaded, type) and issubclass(loaded, Task)) or inspect.isabstract(loaded):
-        raise TaskInvalid(f"{where} is not a task: expected a class of edgetrain.tasks.base.Task with models and load")
+        raise TaskInvalid(f"{where} is not a task: expected a class of edgetrain.Task with models and load")
     task = _checked(loaded, where)
     if task.name != point.name:
         raise TaskInvalid(f"{where}: the task's name is {task.name!r}: expected the name of the entry point")

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 
+from edgetrain import Examples, Task
 from edgetrain.contracts import ClientSettings, TensorSpec
-from edgetrain.tasks.base import Examples, Task
 
 if TYPE_CHECKING:
     import keras

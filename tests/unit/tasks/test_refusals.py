@@ -2,7 +2,7 @@
 
 import keras
 import pytest
-from keras import Input, Model, Sequential, layers
+from keras import Input, Model, Sequential, layers, ops
 
 from edgetrain.errors import LayerNotSupported
 from edgetrain.tasks.compiler.exporting import check_answer
@@ -204,3 +204,10 @@ def test_a_model_answers_with_a_number_for_each_label(size):
     sentence = f"^layer 1, '{NAME}' .*has size {size}: expected 2, one for each label of the task \\(well, ill\\)$"
     with pytest.raises(LayerNotSupported, match=sentence):
         check_answer(model, task_spec(task, "net", ()))
+
+
+def test_joined_scalars_are_left_to_tensorflow():
+    x = Input((4,))
+    product = ops.mean(x, axis=1) * ops.max(x, axis=1)
+    with pytest.raises(NoFastForm, match="it joins tensors without an axis of channels"):
+        lower(Model(x, layers.Dense(2)(ops.expand_dims(product, 1))), 4)

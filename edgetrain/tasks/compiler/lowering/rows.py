@@ -57,6 +57,8 @@ def rows_of(model: Any) -> list[Row]:
             while True:
                 layer, sources = _made_by(at)
                 if len(sources) > 1:
+                    if any(source.shape[-1:] in ((), (None,)) for source in sources):
+                        raise refused(layer, "it joins tensors without an axis of channels")
                     # The unconverted input cannot be joined: insert a row without layers.
                     row = Row(
                         tuple(map(_row_of, sources)), tuple(members), layer, tuple(int(t.shape[-1]) for t in sources)
