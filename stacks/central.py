@@ -11,7 +11,36 @@ from constructs import Construct
 
 from edgetrain import keys, limits
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.key_patterns import DELETED_VERSIONS
+from edgetrain.common.key_patterns import (
+    ANNOTATIONS,
+    CHECKPOINTS,
+    DATA_INDEX,
+    DATA_POINTER,
+    DATA_SETS,
+    DELETED_VERSIONS,
+    FEEDBACK,
+    IMAGE_LISTS,
+    IMAGES,
+    JOB_MODELS,
+    JOBS,
+    MANIFESTS,
+    MODELS,
+    OUTCOME,
+    PROGRAM_POINTERS,
+    PROGRAM_SPECS,
+    PROMOTION,
+    SCORED,
+    SERVED,
+    TASK_ARCHIVES,
+    TEST_DATA,
+    TRAINING,
+    TRAINING_REPORT,
+    VALIDATION_DATA,
+    VERSION_PROGRAMS,
+    VERSION_ROWS,
+    VERSION_SPECS,
+    VERSION_WEIGHTS,
+)
 from edgetrain.deployment.constructs.container_image import ContainerImage
 from edgetrain.deployment.constructs.encryption_key import allow_output_encryption
 from edgetrain.deployment.constructs.layers import Layers
@@ -37,43 +66,21 @@ GPU_LOCK: Final = "train-gpu"
 #: The whole archive and its files are in memory and on disk while they are read. A new account allows no more.
 LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 
-# DataBucket, RunsBucket and ModelsBucket (edgetrain/keys.py makes the keys).
-DATA_POINTER: Final = "datasets/*/current.json"
-DATA_INDEX: Final = "datasets/*/index.json"
-EVALUATION_SETS: Final = ("datasets/*/test.safetensors", "datasets/*/validation.safetensors")
-DATA_SETS: Final = "datasets/*"
-ANNOTATIONS: Final = "datasets/*/instances_*.json"
-MANIFESTS: Final = "datasets/*.manifest"
-IMAGES: Final = "datasets/*/pictures/*"
-FEEDBACK: Final = f"{keys.FEEDBACK_PREFIX}*"
-TRAINING, SCORED, PROMOTION, OUTCOME, REPORT = (
-    f"{keys.TRAININGS_PREFIX}*/{name}"
-    for name in (
-        *(keys.TRAINING_FILE, keys.SCORED_FILE, keys.PROMOTION_FILE, keys.OUTCOME_FILE),
-        keys.TRAINING_REPORT_FILE,
-    )
-)
-JOBS: Final = "jobs/*"
-#: SageMaker deletes in S3 what a job deletes in its folder.
-CHECKPOINTS: Final = "jobs/*/checkpoints/*"
-ARCHIVES: Final = "jobs/*/model.tar.gz"
-VERSIONS: Final = "models/*"
-VERSION_FILES: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.SPEC_FILE))
-BASE_FILES: Final = tuple(f"models/*/{name}" for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE))
-PROGRAMS: Final = tuple(f"{keys.PROGRAMS_PREFIX}*/{name}" for name in (keys.POINTER_FILE, keys.SPEC_FILE))
-TASKS: Final = f"{keys.TASKS_PREFIX}*"
-SERVED: Final = "models/*/served.json"
-
+EVALUATION_SETS: Final = (TEST_DATA, VALIDATION_DATA)
+#: What a job needs to start from a published version.
+BASE_FILES: Final = (VERSION_WEIGHTS, VERSION_SPECS, VERSION_PROGRAMS)
 
 STATES: Final[dict[str, StateSpec]] = {
     "StartTraining": StateSpec(
         access=Access(
             # Accepted feedback is added to the data: its images, and a new COCO file and index.
             data=Objects(
-                reads=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, IMAGES, FEEDBACK),
-                writes=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, IMAGES),
+                reads=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, IMAGE_LISTS, IMAGES, FEEDBACK),
+                writes=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, IMAGE_LISTS, IMAGES),
             ),
-            models=Objects(reads=(*BASE_FILES, DELETED_VERSIONS, *PROGRAMS, TASKS, SERVED)),
+            models=Objects(
+                reads=(*BASE_FILES, DELETED_VERSIONS, PROGRAM_POINTERS, PROGRAM_SPECS, TASK_ARCHIVES, SERVED)
+            ),
             runs=Objects(reads=(TRAINING,), writes=(TRAINING,)),
             state_table=(
                 Rows(actions=("GetItem",), partitions=(keys.DYNAMO_PRIVACY, keys.DYNAMO_ROLLOUTS)),
@@ -86,7 +93,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "ScoreModel": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX, *EVALUATION_SETS)),
-            models=Objects(reads=(ARCHIVES, VERSIONS)),
+            models=Objects(reads=(JOB_MODELS, MODELS)),
             runs=Objects(reads=(TRAINING, SCORED), writes=(SCORED,)),
         ),
         memory_mb=LARGE_MB,
@@ -97,9 +104,9 @@ STATES: Final[dict[str, StateSpec]] = {
     "RegisterModel": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX,)),
-            models=Objects(reads=(ARCHIVES, VERSIONS), writes=(VERSIONS,)),
+            models=Objects(reads=(JOB_MODELS, MODELS), writes=(MODELS,)),
             runs=Objects(reads=(TRAINING, SCORED)),
-            state_table=(READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=("MODEL#*",))),
+            state_table=(READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSION_ROWS,))),
         ),
         memory_mb=LARGE_MB,
         timeout_seconds=300,
@@ -107,7 +114,7 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "PromoteModel": StateSpec(
         access=Access(
-            models=Objects(reads=(VERSIONS,), writes=(SERVED,)),
+            models=Objects(reads=(MODELS,), writes=(SERVED,)),
             runs=Objects(reads=(PROMOTION, OUTCOME), writes=(PROMOTION, OUTCOME)),
         ),
         timeout_seconds=limits.PROMOTION_SECONDS,
@@ -118,8 +125,8 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             # Some validation or test images are read by ranges.
             data=Objects(reads=(DATA_INDEX, *EVALUATION_SETS)),
-            models=Objects(reads=VERSION_FILES),
-            runs=Objects(reads=(TRAINING, SCORED, OUTCOME, REPORT), writes=(REPORT,)),
+            models=Objects(reads=(MANIFESTS, VERSION_SPECS)),
+            runs=Objects(reads=(TRAINING, SCORED, OUTCOME, TRAINING_REPORT), writes=(TRAINING_REPORT,)),
             describes_jobs=True,
         )
     ),
@@ -196,7 +203,7 @@ class CentralStack(Stack):
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
             models=Objects(
-                reads=(JOBS, *BASE_FILES, TASKS), writes=(JOBS,), writes_parts=(JOBS,), deletes=(CHECKPOINTS,)
+                reads=(JOBS, *BASE_FILES, TASK_ARCHIVES), writes=(JOBS,), writes_parts=(JOBS,), deletes=(CHECKPOINTS,)
             ),
         )
         return SageMakerRole(

@@ -19,7 +19,7 @@ def share(typed: str | float) -> float:
     return found
 
 
-def percent(typed: str | int) -> int:
+def parse_percent(typed: str | int) -> int:
     """Read whole percents from 1 to 100: `20`, `20%` or `20 %`.
 
     Raises:

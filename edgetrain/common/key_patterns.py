@@ -1,10 +1,11 @@
-"""Patterns of keys, by kind of object or row, for grants."""
+"""Patterns of keys, by kind of object or row. The grants of all stacks share this table."""
 
 from typing import Final
 
 from edgetrain import keys
 
 # RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
+RUN_FILES: Final = "runs/*"
 RUN: Final = "runs/*/run.json"
 GLOBALS: Final = "runs/*/globals/*.safetensors"
 INITIAL: Final = "runs/*/globals/00000.safetensors"
@@ -17,6 +18,7 @@ TALLIES: Final = "runs/*/rounds/*/tallies/*.json"
 SEALED: Final = "runs/*/rounds/*/sealed.json"
 PARTIALS: Final = "runs/*/rounds/*/partials/*"
 STATE: Final = "runs/*/rounds/*/state/*.f64"
+MASKS: Final = "runs/*/rounds/*/masks.bin"
 COUNTED: Final = "runs/*/rounds/*/counted.json"
 CLOSED: Final = "runs/*/rounds/*/closed.json"
 EVALUATED: Final = "runs/*/rounds/*/evaluated.json"
@@ -24,23 +26,33 @@ REPORTED: Final = "runs/*/rounds/*/reported.json"
 QUALITY: Final = "runs/*/rounds/*/quality.json"
 RUN_REFERENCES: Final = "runs/*/rounds/*/reference.json"
 STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
+NOISE_SEEDS: Final = "runs/*/noise/seed"
+DELETIONS: Final = "runs/*/deletions/*"
 REPORTS: Final = "runs/*/reports/*.html"
 INTERIM_REPORTS: Final = keys.interim_report("*", "*")
-TRAINING_RECORDS: Final = tuple(
-    keys.training_file("*", name)
-    for name in (keys.TRAINING_FILE, keys.SCORED_FILE, keys.OUTCOME_FILE, keys.DELETED_FILE)
-)
+TRAINING_FILES: Final = f"{keys.TRAININGS_PREFIX}*"
+TRAINING: Final = keys.training_file("*", keys.TRAINING_FILE)
+SCORED: Final = keys.training_file("*", keys.SCORED_FILE)
+PROMOTION: Final = keys.training_file("*", keys.PROMOTION_FILE)
+OUTCOME: Final = keys.training_file("*", keys.OUTCOME_FILE)
+TRAINING_REPORT: Final = keys.training_file("*", keys.TRAINING_REPORT_FILE)
+TRAINING_RECORDS: Final = (TRAINING, SCORED, OUTCOME, keys.training_file("*", keys.DELETED_FILE))
 # DataBucket.
+DATA_SETS: Final = "datasets/*"
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"
 TEST_DATA: Final = "datasets/*/test.safetensors"
 VALIDATION_DATA: Final = "datasets/*/validation.safetensors"
+ANNOTATIONS: Final = "datasets/*/instances_*.json"
+IMAGES: Final = "datasets/*/pictures/*"
+#: SageMaker's lists of the images that a job reads.
+IMAGE_LISTS: Final = "datasets/*.manifest"
 INCOMING: Final = f"{keys.INCOMING_PREFIX}*"
 FEEDBACK: Final = f"{keys.FEEDBACK_PREFIX}*"
 # The state table, by kind of row.
 SEALS: Final = "RUN#*#ROUND#*"
 CLIENT_ROWS: Final = "RUN#*#CLIENT#*"
-VERSIONS: Final = "MODEL#*"
+VERSION_ROWS: Final = "MODEL#*"
 OPEN_ROUNDS: Final = "OPEN#*"
 TICKETS: Final = "TICKETS#*"
 CHECK_INS: Final = "CHECK-INS#*"
@@ -52,9 +64,6 @@ EVALUATIONS: Final = keys.dynamo_evaluations("*", "*")
 PROGRAMS: Final = "programs/*"
 MODELS: Final = "models/*"
 STRATEGIES: Final = "strategies/*"
-BASE_VERSIONS: Final = tuple(
-    f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.SPEC_FILE, keys.WEIGHTS_FILE, keys.PROGRAM_FILE)
-)
 DELETED_VERSIONS: Final = f"models/*/{keys.DELETED_FILE}"
 MANIFESTS: Final = f"models/*/{keys.MANIFEST_FILE}"
 DETECTORS: Final = f"models/*/{keys.DETECTOR_FILE}"
@@ -62,8 +71,17 @@ VERSION_SPECS: Final = f"models/*/{keys.SPEC_FILE}"
 ONNX_SPECS: Final = f"models/*/{keys.ONNX_SPEC_FILE}"
 #: What says which input a version takes, and what it answers.
 INTERFACES: Final = (MANIFESTS, ONNX_SPECS, VERSION_SPECS, DETECTORS)
+VERSION_WEIGHTS: Final = f"models/*/{keys.WEIGHTS_FILE}"
+VERSION_PROGRAMS: Final = f"models/*/{keys.PROGRAM_FILE}"
+VERSION_REFERENCES: Final = f"models/*/{keys.REFERENCE_FILE}"
+BASE_VERSIONS: Final = (MANIFESTS, VERSION_SPECS, VERSION_WEIGHTS, VERSION_PROGRAMS)
 FROZEN_MODELS: Final = f"models/*/{keys.MODEL_FILE}"
 PROGRAM_POINTERS: Final = keys.program_pointer("*")
 PROGRAM_SPECS: Final = f"{keys.PROGRAMS_PREFIX}*/{keys.SPEC_FILE}"
 SERVED: Final = keys.served_pointer("*")
 SIGNATURES: Final = f"models/*/{keys.SIGNATURE_FILE}"
+TASK_ARCHIVES: Final = f"{keys.TASKS_PREFIX}*"
+JOBS: Final = "jobs/*"
+#: SageMaker deletes in S3 what a job deletes in its folder.
+CHECKPOINTS: Final = "jobs/*/checkpoints/*"
+JOB_MODELS: Final = "jobs/*/model.tar.gz"

@@ -18,7 +18,7 @@ from edgetrain.deployment.targets import Target
 CHANGED: Final = (patterns.WATCHES, patterns.DRIFT, keys.DYNAMO_ROLLOUTS, keys.DYNAMO_ATTENTION)
 QUEUES: Final = (keys.DYNAMO_COUNTS, keys.DYNAMO_DUE_JUDGEMENTS)
 ACCESS: Final = Access(
-    models=Objects(reads=(f"models/*/{keys.REFERENCE_FILE}", patterns.SERVED, patterns.MANIFESTS)),
+    models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
     state_table=(
         Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
         Rows(actions=("Query",), partitions=(*QUEUES, keys.DYNAMO_DEVICES, keys.DYNAMO_REPORTS)),

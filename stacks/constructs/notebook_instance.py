@@ -14,7 +14,17 @@ from constructs import Construct
 
 from edgetrain import keys
 from edgetrain.common.grants import Access, Objects, Rows
-from edgetrain.common.key_patterns import DRIFT, EVALUATIONS
+from edgetrain.common.key_patterns import (
+    CLIENT_ROWS,
+    DATA_SETS,
+    DRIFT,
+    EVALUATIONS,
+    MODELS,
+    PROGRAMS,
+    RUN_FILES,
+    TASK_ARCHIVES,
+    TRAINING_FILES,
+)
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.nag import acknowledge, acknowledge_resources
 from edgetrain.deployment.constructs.storage import Storage
@@ -28,17 +38,16 @@ IDLE_MINUTES: Final = 60
 START_SCRIPT: Final = Path(__file__).with_name("notebook_start.sh")
 TRAINING_LOGS: Final = "/aws/sagemaker/TrainingJobs"
 OWN_LOGS: Final = "/aws/sagemaker/NotebookInstances"
-TASKS: Final = f"{keys.TASKS_PREFIX}*"
 
 #: The notebooks' grants on the storage: import data and programs, read runs, trainings and versions.
 ACCESS: Final = Access(
-    data=Objects(reads=("datasets/*",), writes=("datasets/*",)),
-    models=Objects(reads=("programs/*", "models/*", TASKS), writes=("programs/*", TASKS)),
-    runs=Objects(reads=("runs/*", f"{keys.TRAININGS_PREFIX}*")),
+    data=Objects(reads=(DATA_SETS,), writes=(DATA_SETS,)),
+    models=Objects(reads=(PROGRAMS, MODELS, TASK_ARCHIVES), writes=(PROGRAMS, TASK_ARCHIVES)),
+    runs=Objects(reads=(RUN_FILES, TRAINING_FILES)),
     state_table=(
         Rows(actions=("GetItem", "Query"), partitions=("RUNS", keys.DYNAMO_ROLLOUTS, keys.DYNAMO_POLLERS)),
         Rows(actions=("Query",), partitions=(DRIFT, EVALUATIONS)),
-        Rows(actions=("BatchGetItem",), partitions=("RUN#*#CLIENT#*",)),
+        Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
     ),
 )
 NO_VPC_REASONS: Final = {

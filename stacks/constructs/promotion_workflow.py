@@ -11,9 +11,9 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import MANIFESTS, ONNX_SPECS
+from edgetrain.common.key_patterns import MANIFESTS, ONNX_SPECS, SERVED
 from edgetrain.contracts import VersionPromotion
 from edgetrain.deployment.constructs.access import (
     NO_RESOURCE_REASON,
@@ -30,7 +30,6 @@ from edgetrain.deployment.targets import Target
 from stacks.inference import Inference
 
 STATE: Final = "ServeVersion"
-SERVED: Final = (keys.served_pointer("*"),)
 
 
 class PromotionWorkflow(Construct):
@@ -49,7 +48,7 @@ class PromotionWorkflow(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         access = Access(
-            models=Objects(reads=(MANIFESTS, ONNX_SPECS, *SERVED), writes=SERVED),
+            models=Objects(reads=(MANIFESTS, ONNX_SPECS, SERVED), writes=(SERVED,)),
             endpoints=inference.arns,
         )
         environment = inference.make_environment(Stack.of(self))

@@ -283,7 +283,7 @@ def run(
     )
     kept = KeepOptions.parse(keep, keep_mb, camera or input_)
     allowed = _Allowed(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent)
-    day_seconds, sharing = parse_duration(count_every, "--count-every"), None
+    day_seconds, sharing = round(parse_duration(count_every, "--count-every", at_least=1)), None
     if share_counts:
         sharing = _choose_sharing(task, allowed)
         if data is None and sharing.terms.rules.data is None:  # a policy may be only for counts

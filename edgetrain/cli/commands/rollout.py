@@ -6,7 +6,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.confirming import WorseOption, confirm_worse
-from edgetrain.cli.numbers import percent as whole_percent
+from edgetrain.cli.numbers import parse_percent
 from edgetrain.cli.options import TaskArgument
 from edgetrain.common.text.printable import printable
 
@@ -23,7 +23,7 @@ def rollout(
         int | None,
         typer.Option(
             "--percent",
-            parser=whole_percent,
+            parser=parse_percent,
             metavar="1 TO 100",
             help="Share of the devices that run it, in per cent.",
             show_default="100",

@@ -44,12 +44,18 @@ def find_seconds(given: object) -> float | None:
     return next((number * SECONDS[unit] for unit, pattern in SPELLINGS.items() if re.fullmatch(pattern, word)), None)
 
 
-def parse_duration(given: str | timedelta, name: str = "the duration") -> int:
-    """Return a duration in whole seconds, or raise a `UsageError` that begins with `name`."""
+def parse_duration(given: object, name: str = "the duration", *, at_least: int = 0) -> float:
+    """Return the seconds of a `timedelta`, or of a text such as `2.56s`. A bare number might mean rows, so it is refused.
+
+    Raises:
+        UsageError: it is no positive duration, or has fewer seconds than `at_least`. The message begins with `name`.
+    """
     seconds = given.total_seconds() if isinstance(given, timedelta) else find_seconds(given)
-    if seconds is None or seconds < 1:
-        raise UsageError(f"{name} is {given!r}: expected at least a second, with its unit, such as 90s, 10m, 2h or 1d")
-    return round(seconds)
+    if seconds is None or seconds <= 0:
+        raise UsageError(f"{name} is {given!r}: expected a duration with its unit, such as 2.56s, 10min, 2h or 1d")
+    if seconds < at_least:
+        raise UsageError(f"{name} is {given!r}: expected at least {format_duration(at_least)}")
+    return seconds
 
 
 def format_duration(seconds: int) -> str:

@@ -9,6 +9,8 @@ from edgetrain.contracts.metrics import OVERLAPS
 #: Numbers outside of this range get an exponent, so that none is wider than ten characters.
 MIN_PLAIN: Final = 1e-4
 MAX_PLAIN: Final = 9_999_999
+#: Keeps a number and its unit on one line of a page.
+NO_BREAK: Final = "\u00a0"
 
 
 def plain(value: float | None, digits: int = 3) -> str:
@@ -34,6 +36,19 @@ def format_decimal(value: float) -> str:
     return f"{value:.1f}" if abs(value) <= MAX_PLAIN else plain(value, 4)
 
 
+def format_percent(share: float, decimals: int | None = 1, *, space: str = " ") -> str:
+    """Format a share in per cent: 0.9 is `90.0 %`. With `decimals=None` it has up to three significant digits.
+
+    A whole percentage is 0 only for none, and 100 only for all.
+    """
+    percent = 100 * share
+    if decimals is None:
+        return f"{percent:.3g}{space}%"
+    if decimals == 0 and 0 < share < 1:
+        percent = min(max(percent, 1), 99)
+    return f"{percent:.{decimals}f}{space}%"
+
+
 def counted(count: int, one: str, many: str | None = None) -> str:
     """Format a count with its noun: `1 round`, `2 rounds`."""
     return f"{count:,} {one if count == 1 else many or one + 's'}"
@@ -41,7 +56,7 @@ def counted(count: int, one: str, many: str | None = None) -> str:
 
 def format_metric(name: str, value: float) -> str:
     """Format a metric's value: a share in per cent, anything else as a number."""
-    return f"{100 * value:.1f} %" if metric_of(name).is_share else plain(value)
+    return format_percent(value) if metric_of(name).is_share else plain(value)
 
 
 def format_apart(name: str, one: float, other: float) -> tuple[str, str]:

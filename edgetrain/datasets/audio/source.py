@@ -9,6 +9,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.audio.augmenting import add_copies
@@ -22,7 +23,6 @@ from edgetrain.inputs.audio.encode import encode_file
 from edgetrain.inputs.audio.spec import AUDIO, FORMATS, OTHER_ENDINGS, RATE, Sound
 from edgetrain.inputs.declarations import require_settings
 from edgetrain.inputs.examples import InputOrigin
-from edgetrain.inputs.logs.units import parse_duration
 from edgetrain.tasks.base import Task
 
 
@@ -52,7 +52,7 @@ FILES: Final = ClassFiles(
 
 def count_samples(name: str, duration: object) -> int:
     """Return the samples in an option's duration, such as `1.5s`, or raise `UsageError`."""
-    return round(parse_duration(name, duration) * RATE)
+    return round(parse_duration(duration, option(name)) * RATE)
 
 
 class SoundFolders(ClassFolders):

@@ -7,7 +7,9 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.options import list_texts
+from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.logs.survey import TEMPERATURE, Clock, survey_clock
@@ -27,7 +29,7 @@ from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.units import parse_duration, parse_rate
+from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.survey import explain_left_out
@@ -55,7 +57,7 @@ def propose_task(request: TaskRequest) -> Proposal:
         raise UsageError(f"--model is {model!r}: expected {LINEAR} or {SMALL} for a new task from logs")
     if options.window is None:
         raise UsageError("a task for logs needs --window, such as --window 2.56s")
-    window, rate = parse_duration("window", options.window), parse_rate(options.rate)
+    window, rate = parse_duration(options.window, option("window")), parse_rate(options.rate)
     tables = None if request.folder is None else request.folder.tables.view_as_logs()
     if public is not None and rate is not None:
         origin = TaskOrigin(kind="public", given=public.checksum)
@@ -120,7 +122,7 @@ def _choose_channels(columns: Columns, wanted: Iterable[str]) -> tuple[list[Numb
 
 def _count_samples(options: DataOptions, rate: float) -> tuple[int, int]:
     """Return the samples of a window and of a hop. Windows for private runs do not overlap, so that each sample is in only one."""
-    length = round(parse_duration("window", options.window) * rate)
+    length = round(parse_duration(options.window, option("window")) * rate)
     fewest, most = limits.MIN_WINDOW_SAMPLES, limits.MAX_WINDOW_SAMPLES
     if rate > limits.MAX_LOG_RATE:
         raise UsageError(
@@ -133,7 +135,7 @@ def _count_samples(options: DataOptions, rate: float) -> tuple[int, int]:
         )
     if options.hop is None:
         return length, length if options.bounds else length // 2
-    if not (hop := round(parse_duration("hop", options.hop) * rate)):
+    if not (hop := round(parse_duration(options.hop, option("hop")) * rate)):
         raise UsageError(f"--hop is {options.hop}: expected at least one sample, which is {1 / rate:g}s")
     return length, hop
 

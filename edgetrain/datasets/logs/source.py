@@ -12,6 +12,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
@@ -38,7 +39,7 @@ from edgetrain.inputs.logs.ordering import COPIES
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
-from edgetrain.inputs.logs.units import parse_duration, parse_rate
+from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL, skip_new_classes
@@ -100,7 +101,7 @@ class LogSource(RecordingSource):
         if task.kind == "multilabel":
             raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
         for name, samples in (("window", settings.length), ("hop", settings.hop)):
-            if name in given and round(parse_duration(name, given[name]) * settings.rate) != samples:
+            if name in given and round(parse_duration(given[name], option(name)) * settings.rate) != samples:
                 raise UsageError(
                     f"{option(name)} is {given[name]}, and task {task.name} has {samples / settings.rate:g}s. {advise_generating(task)}"
                 )

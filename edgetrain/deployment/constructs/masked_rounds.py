@@ -7,6 +7,7 @@ from aws_cdk import aws_iam as iam
 from constructs import Construct
 
 from edgetrain.common.grants import Access, Objects
+from edgetrain.common.key_patterns import MASKS
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
@@ -16,7 +17,6 @@ from edgetrain.deployment.constructs.storage import Storage
 KEEPER_VARIABLE: Final = "MASK_KEEPER"
 #: States that call it: for its public key, for the seeds that it can open, and for the sums of the masks of updates and of metrics.
 STATES_CALLING_KEEPER: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
-MASKS: Final = "runs/*/rounds/*/masks.bin"
 
 
 class MaskedRounds(Construct):

@@ -11,9 +11,10 @@ from aws_cdk import aws_iam as iam
 from constructs import Construct
 
 from edgetrain.common.grants import Access, Objects
+from edgetrain.common.key_patterns import NOISE_SEEDS
 from edgetrain.deployment.constructs.access import acknowledge_access, build_statements
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
-from edgetrain.deployment.constructs.storage import NOISE_ROLE_PATH, NOISE_SEEDS, Storage
+from edgetrain.deployment.constructs.storage import NOISE_ROLE_PATH, Storage
 
 #: The environment variable that gives the functions the role's ARN.
 ROLE_VARIABLE: Final = "NOISE_ROLE_ARN"

@@ -20,6 +20,7 @@ from edgetrain.common.key_patterns import (
     DATA_INDEX,
     DATA_POINTER,
     DELETED_VERSIONS,
+    DELETIONS,
     DETECTORS,
     EVALUATED,
     EVALUATIONS,
@@ -50,8 +51,8 @@ from edgetrain.common.key_patterns import (
     UPDATE_PARTS,
     UPDATES,
     VALIDATION_DATA,
+    VERSION_ROWS,
     VERSION_SPECS,
-    VERSIONS,
 )
 from edgetrain.deployment.constructs.client_role import CLIENT, ClientRole
 from edgetrain.deployment.constructs.client_role import RUN as RUN_OF_SESSION
@@ -63,7 +64,7 @@ from edgetrain.deployment.constructs.noise_role import NoiseRole
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.training_workflow import StateFunctions, TrainingWorkflow
-from edgetrain.deployment.constructs.update_expiry import DELETIONS, UpdateExpiry
+from edgetrain.deployment.constructs.update_expiry import UpdateExpiry
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 
@@ -226,7 +227,7 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,), writes_parts=(MODELS,)),
             runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, *EVALUATION_RESULTS)),
-            state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
+            state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSION_ROWS,))),
         ),
         # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
         memory_mb=ONE_VCPU_MB,

@@ -11,6 +11,7 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct
 
 from edgetrain import keys
+from edgetrain.common.key_patterns import NOISE_SEEDS
 from edgetrain.deployment.constructs.nag import acknowledge
 
 #: The attribute with the expiry time of temporary rows, such as enrolment codes and used tokens.
@@ -26,8 +27,7 @@ JOB_OUTPUT_LIFETIME: Final = Duration.days(30)
 #: Non-current versions of write-once objects were replaced by an administrator. The sealed round may refer to them.
 NONCURRENT_LIFETIME: Final = Duration.days(90)
 
-#: The secrets of private runs, and the path of the only role with access to them (edgetrain/deployment/constructs/noise_role.py).
-NOISE_SEEDS: Final = "runs/*/noise/seed"
+#: The path of the only role with access to the secrets of private runs (edgetrain/deployment/constructs/noise_role.py).
 NOISE_ROLE_PATH: Final = "/edgetrain-noise/"
 
 #: The web app downloads models by presigned URLs, from an origin that is created after this stack. All origins are allowed: the URL is

@@ -14,6 +14,7 @@ from aws_cdk import aws_stepfunctions as sfn
 from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
+from edgetrain.common import key_patterns as patterns
 from edgetrain.common.grants import Access, Objects
 from edgetrain.contracts import STARTED_BY, RunInput
 from edgetrain.contracts.sample_inputs import sample_input
@@ -33,7 +34,7 @@ from edgetrain.deployment.constructs.sites.waking import grant_wake_sites
 from edgetrain.deployment.constructs.storage import Storage
 
 #: The state machine itself reads the list of batches, which are the items of the map TrainClients.
-READS_BATCHES: Final = Access(runs=Objects(reads=("runs/*/rounds/*/batches.json",), tells_missing=False))
+READS_BATCHES: Final = Access(runs=Objects(reads=(patterns.BATCHES,), tells_missing=False))
 #: The rule that tells Step Functions about the end of a nested execution. AWS manages it, and defines its name.
 EXECUTION_EVENTS_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
 LAST_ROUND_REQUEST: Final = {"run_id": "$.run_id", "round": "$.last_evaluation.round"}

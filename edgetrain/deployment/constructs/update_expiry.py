@@ -13,6 +13,7 @@ from constructs import Construct
 
 from edgetrain import limits
 from edgetrain.common.grants import Access, Objects, Rows
+from edgetrain.common.key_patterns import DELETIONS, RUN
 from edgetrain.contracts import ExpireUpdatesRequest
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
@@ -22,10 +23,9 @@ from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 
 SCHEDULE_INTERVAL: Final = Duration.hours(1)
-DELETIONS: Final = "runs/*/deletions/*"
 ACCESS: Final = Access(
     runs=Objects(
-        reads=("runs/*/run.json", DELETIONS),
+        reads=(RUN, DELETIONS),
         writes=(DELETIONS,),
         lists_versions=("runs/*/rounds/",),
         deletes_versions=tuple(

@@ -31,7 +31,7 @@ def parse_stage_plan(
         raise UsageError(
             f"--stages is {stages!r}: expected up to {limits.MAX_STAGES} increasing percentages from 1 to 100, such as 10,50,100"
         )
-    seconds = parse_duration("1d" if wait is None else wait, "--wait")
+    seconds = round(parse_duration("1d" if wait is None else wait, "--wait", at_least=1))
     if seconds > limits.MAX_STAGE_SECONDS:
         raise UsageError(f"--wait is {wait!r}: expected at most {format_duration(limits.MAX_STAGE_SECONDS)}")
     return StagePlan(percents=tuple(percents), wait_seconds=seconds, needs_counts=needs_counts)

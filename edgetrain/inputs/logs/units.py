@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.durations import SPELLINGS, TimeUnit, find_seconds, split_quantity
+from edgetrain.common.text.durations import SPELLINGS, TimeUnit, split_quantity
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
@@ -16,15 +16,6 @@ def find_named_unit(name: str) -> TimeUnit | None:
     """Return the unit in a name such as `time_ms`, `timeMs` or `Time (s)`."""
     words = re.findall(r"[a-zμ]+", plain(re.sub(r"(?<=[a-z]{2})(?=[A-Z])", " ", name)))
     return next((unit for unit, pattern in SPELLINGS.items() for word in words if re.fullmatch(pattern, word)), None)
-
-
-def parse_duration(name: str, given: object) -> float:
-    """Return the seconds of an option such as `2.56s`, or raise `UsageError`. A bare number might mean rows, so it is refused."""
-    if not (seconds := find_seconds(given)):
-        raise UsageError(
-            f"{option(name)} is {given!r}: expected a duration with its unit, such as 2.56s, 500ms or 10min"
-        )
-    return seconds
 
 
 def parse_rate(given: object) -> float | None:

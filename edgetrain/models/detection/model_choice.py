@@ -10,6 +10,8 @@ from typing import Final, Self
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.text.figures import format_percent
+
 PRETRAINED: Final = "mobilenet"
 LARGE: Final = "mobilenet-large"
 #: Only a user chooses it, because it takes about a second for an image.
@@ -81,13 +83,11 @@ def keep(model: str, why: str, survey: Survey) -> ModelChoice:
 
 def _suited(survey: Survey) -> tuple[str, str]:
     is_alike = survey.difference <= ALIKE
-    differ = f"they differ by {_percent(survey.difference)}; the limit is {_percent(ALIKE)}"
+    differ = f"they differ by {format_percent(survey.difference, None)}; the limit is {format_percent(ALIKE, None)}"
     scenes = f"the scenes {'look alike' if is_alike else 'vary'} ({differ})"
 
     def sizes(limit: float) -> str:
-        return (
-            f"the smallest tenth span up to {_percent(survey.size)} of an image's side; the limit is {_percent(limit)}"
-        )
+        return f"the smallest tenth span up to {format_percent(survey.size, None)} of an image's side; the limit is {format_percent(limit, None)}"
 
     if is_alike and survey.size < TINY:
         return LARGE, f"many objects are tiny ({sizes(TINY)})"
@@ -100,7 +100,3 @@ def _suited(survey: Survey) -> tuple[str, str]:
     if survey.size < BIG:
         return LARGE, f"{scenes} and not all objects are large ({sizes(BIG)})"
     return PRETRAINED, f"there is one class, and its objects are large ({sizes(BIG)})"
-
-
-def _percent(fraction: float) -> str:
-    return f"{100 * fraction:.3g} %"

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.common.text.figures import counted
+from edgetrain.common.text.figures import counted, format_percent
 from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured, Verdict
 
 #: A detector is poor if its AP50 on the test images, or its F1 score at its threshold, is below this.
@@ -66,16 +66,15 @@ def describe_test_clients(clients: int | None) -> str:
     return f" of {clients:,} clients" if clients else ""
 
 
-def percent(share: float) -> str:
-    """Return a share in whole per cent. Only none is 0 %, and only all is 100 %."""
-    return f"{round(100 * share if share in (0, 1) else min(max(100 * share, 1), 99))} %"
-
-
 def counts_in_words(counts: BoxCounts) -> str:
     """Return what a detector does with some objects: `finds 36 % of the objects; 65 % of its boxes are wrong`."""
     found, wrong = counts.found_share, counts.wrong_share
-    boxes = "it draws no boxes" if wrong is None else f"{percent(wrong)} of its boxes are wrong"
-    return f"has no objects to find; {boxes}" if found is None else f"finds {percent(found)} of the objects; {boxes}"
+    boxes = "it draws no boxes" if wrong is None else f"{format_percent(wrong, 0)} of its boxes are wrong"
+    return (
+        f"has no objects to find; {boxes}"
+        if found is None
+        else f"finds {format_percent(found, 0)} of the objects; {boxes}"
+    )
 
 
 def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:

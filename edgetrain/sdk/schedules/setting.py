@@ -97,7 +97,7 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
 
 def parse_times(every: str | timedelta, at: str | None, now: datetime) -> tuple[int, datetime]:
     """Return the seconds between attempts, and the time of the first. Raises `UsageError`."""
-    seconds = parse_duration(every, "--every")
+    seconds = round(parse_duration(every, "--every", at_least=1))
     if not limits.TICK_SECONDS <= seconds <= limits.MAX_SCHEDULE_SECONDS:
         shortest, longest = map(format_duration, (limits.TICK_SECONDS, limits.MAX_SCHEDULE_SECONDS))
         raise UsageError(f"--every is {every!r}: expected {shortest} to {longest}")

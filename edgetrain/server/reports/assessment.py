@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.contracts.assessment import Assessment, WorstExample
 from edgetrain.contracts.quality import Verdict
 from edgetrain.server.reports import numbers, seen_images
@@ -78,7 +79,7 @@ def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Mar
 
 def _tabulate_classes(found: Assessment) -> Markup:
     def share(value: float | None) -> str:
-        return "-" if value is None else numbers.percent(value)
+        return "-" if value is None else format_percent(value, space=NO_BREAK)
 
     rows = [
         [name, f"{one.examples:,}", share(one.recall), share(one.precision), f"{one.answers:,}"]

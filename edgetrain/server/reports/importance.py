@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.server.reports import numbers
+from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 
@@ -24,8 +24,10 @@ def build_section(shares: Mapping[str, float] | None) -> Markup | None:
         return element("svg", bar, viewBox="0 0 100 10", aria_hidden="true", class_="shares")
 
     ranked = sorted(shares.items(), key=lambda entry: -entry[1])
-    rows: list[list[str | Markup]] = [[name, numbers.percent(share), draw_bar(share)] for name, share in ranked]
+    rows: list[list[str | Markup]] = [
+        [name, format_percent(share, space=NO_BREAK), draw_bar(share)] for name, share in ranked
+    ]
     if (rest := round(1 - sum(shares.values()), 3)) > 0:
-        rows.append([element("em", "all others"), numbers.percent(rest), ""])
+        rows.append([element("em", "all others"), format_percent(rest, space=NO_BREAK), ""])
     listing = table("Columns by the gain of their splits", ["column", "share", "relative size"], rows, numbers=(1,))
     return section("importance", TITLE, element("p", MEANING, class_="lead"), listing)

@@ -45,11 +45,6 @@ def difference(name: str, new: float, old: float) -> str:
     return f"{'-' if change < 0 else '+'}{plain(abs(change))}"
 
 
-def percent(share: float) -> str:
-    """Format 0.9 as 90.0 %, without a line break."""
-    return f"{100 * share:.1f}\u00a0%"
-
-
 def size(count: float) -> str:
     """Format bytes with a suitable unit."""
     if abs(count) < 1000:

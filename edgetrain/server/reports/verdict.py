@@ -2,8 +2,9 @@
 
 from typing import Final
 
+from edgetrain.common.text.figures import format_percent
 from edgetrain.contracts.quality import BoxCounts, Quality, Verdict
-from edgetrain.models.evaluation.detectors import percent, worst_first
+from edgetrain.models.evaluation.detectors import worst_first
 from edgetrain.server.reports.assessment import assessment_tables
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.numbers import keep_numbers_whole
@@ -66,4 +67,4 @@ def _by_class(quality: Quality) -> Markup:
 
 def _shares(counts: BoxCounts | None) -> list[str]:
     shares = (None, None) if counts is None else (counts.found_share, counts.wrong_share)
-    return ["-" if share is None else percent(share) for share in shares]
+    return ["-" if share is None else format_percent(share, 0) for share in shares]

@@ -8,7 +8,7 @@ import pytest
 import typer
 
 from edgetrain.cli.app import app
-from edgetrain.cli.numbers import percent, share
+from edgetrain.cli.numbers import parse_percent, share
 from edgetrain.sdk.runs.inputs import parse_target
 from tests.helpers.cli.outcome import Outcome
 
@@ -33,7 +33,7 @@ def test_a_share(typed: str | float) -> None:
 
 @pytest.mark.parametrize("typed", [20, "20", "20%", "20 %"])
 def test_whole_percents(typed: str | int) -> None:
-    assert percent(typed) == 20
+    assert parse_percent(typed) == 20
 
 
 @pytest.mark.parametrize("words", FOUND, ids=" ".join)

@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common.grants import Access, Objects
-from edgetrain.common.key_patterns import TRAINING_RECORDS
+from edgetrain.common.key_patterns import TRAINING_FILES, TRAINING_RECORDS
 from edgetrain.server.api import queries
 from edgetrain.server.api.routes.base import RUNS, STORED, ApiRoute, Function, Reply
 from edgetrain.server.api.runs.routes import WATCHERS
@@ -21,7 +21,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         query=queries.TrainingsQuery,
         # It cannot read a training's report, which has images of the test set.
         function=Function(
-            access=Access(runs=Objects(reads=TRAINING_RECORDS, lists=(f"{keys.TRAININGS_PREFIX}*",))),
+            access=Access(runs=Objects(reads=TRAINING_RECORDS, lists=(TRAINING_FILES,))),
             variables=(RUNS,),
             executions=("DescribeExecution",),
             machine="CentralTraining",

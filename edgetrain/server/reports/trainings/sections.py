@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.contracts import metric_of
 from edgetrain.server.reports import numbers, prices
 from edgetrain.server.reports.bars import draw_shares
@@ -128,7 +129,7 @@ def classes(facts: TrainingFacts) -> Markup | None:
     rows = [
         [
             name,
-            numbers.percent(value),
+            format_percent(value, space=NO_BREAK),
             *([_share(live.get(name))] if live else []),
             draw_shares([value, live.get(name)] if live else [value]),
         ]
@@ -144,7 +145,7 @@ def classes(facts: TrainingFacts) -> Markup | None:
 
 
 def _share(value: float | None) -> str:
-    return "-" if value is None else numbers.percent(value)
+    return "-" if value is None else format_percent(value, space=NO_BREAK)
 
 
 def money(facts: TrainingFacts, cost: Cost) -> Markup:

@@ -60,17 +60,34 @@ def test_pinning_and_unpinning_leave_the_owners_lines_as_they_are(newline):
     assert (FILE.read_bytes(), FILE.stat().st_mode & 0o777) == (before, 0o600)
 
 
-def test_peers_that_the_owner_has_written_are_changed_in_place_or_not_at_all():
+@pytest.mark.parametrize(
+    "form",
+    [
+        "POLICY\n[peers]  # ours\n'south' = 'KEY'",
+        'peers = { south = "KEY" }  # ours\nPOLICY',
+        '"peers" . south = """KEY"""  # ours\nPOLICY',
+    ],
+)
+def test_peers_that_the_owner_has_written_are_changed_in_place(form):
     site = server()
     plain = FILE.read_text()
-    FILE.write_text(f"{plain}\n[peers]  # ours\n'south' = '{OTHERS[0]}'\n")
+    FILE.write_text(form.replace("KEY", OTHERS[0]).replace("POLICY", plain))
     site.peer("west", WEST)
     site.peer("south", SOUTH)
     assert site.policy.peers == read_policy(FILE).peers == {"south": SOUTH, "west": WEST}
-    FILE.write_text(inline := f'peers = {{ south = "{SOUTH}" }}\n{plain}')
+    site.unpin("west")
+    assert read_policy(FILE).peers == {"south": SOUTH}
+    assert plain in FILE.read_text()
+    assert "  # ours\n" in FILE.read_text()
+
+
+def test_an_edit_that_would_change_another_setting_is_not_written(monkeypatch):
+    site = server()
+    before = FILE.read_text()
+    monkeypatch.setattr("tomlkit.dumps", lambda document: document.as_string().replace("min_sites = 2", ""))
     with pytest.raises(SiteInvalid, match="change it by hand"):
         site.peer("west", WEST)
-    assert FILE.read_text() == inline
+    assert FILE.read_text() == before
 
 
 @pytest.mark.parametrize(

@@ -5,12 +5,12 @@ import pytest
 from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
+from edgetrain.common.text.figures import format_percent
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.quality import Findings, Quality, lineage_of
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import SHOWN, findings_in, spread_rows, worst_images
 from edgetrain.models.detection.model_choice import LARGE
-from edgetrain.models.evaluation.detectors import percent
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
 from edgetrain.models.runtime.metrics.evaluation import detections_in
@@ -191,4 +191,10 @@ def test_a_lineage_has_no_classes_and_gives_the_same_words():
 
 
 def test_only_all_and_none_are_round():
-    assert [percent(share) for share in (0, 0.001, 0.356, 0.999, 1)] == ["0 %", "1 %", "36 %", "99 %", "100 %"]
+    assert [format_percent(share, 0) for share in (0, 0.001, 0.356, 0.999, 1)] == [
+        "0 %",
+        "1 %",
+        "36 %",
+        "99 %",
+        "100 %",
+    ]
