@@ -107,6 +107,7 @@ MOVED: Final = {
     "edgetrain.stores.executions": "edgetrain.storage.executions",
     "edgetrain.stores.failures": "edgetrain.storage.failures",
     "edgetrain.stores.folder": "edgetrain.storage.folder",
+    "edgetrain.stores.live_comparison": "edgetrain.server.live_comparison",
     "edgetrain.stores.packed_folder": "edgetrain.storage.packed_folder",
     "edgetrain.stores.packed_lists": "edgetrain.storage.packed_lists",
     "edgetrain.stores.parts": "edgetrain.storage.parts",

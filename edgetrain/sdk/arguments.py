@@ -546,7 +546,9 @@ def _with_test(
     if isinstance(data, TableSource) and given.earlier_columns:
         data.earlier_columns = given.earlier_columns(task.name)
     if is_frame(given.test) and isinstance(data, TableSource):
-        return WithTestSet(task, data, data.encode_table(convert_to_table("test", given.test, data.inputs[0].missing)))
+        return WithTestSet(
+            task, data, data.encode_table(convert_to_table("test", given.test, data.inputs.columns.missing))
+        )
     if is_frame(given.test) and _reads_tables(task) and not columns_of(task):
         return WithTestSet(task, data, _read_test_recording(task, given))
     x, y, *weights = _pair("test", given.test, given)
@@ -554,9 +556,9 @@ def _with_test(
         raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
     if isinstance(data, TableSource):
         if label := _name_pair_labels(replace(given, task=task), [(x, y)]):
-            table = convert_to_table("test", join_columns("test", (x, y), label), data.inputs[0].missing)
+            table = convert_to_table("test", join_columns("test", (x, y), label), data.inputs.columns.missing)
             return WithTestSet(task, data, data.encode_table(table))
-        inputs = Inputs(task, columns=data.inputs[0])
+        inputs = Inputs(task, columns=data.inputs.columns)
     elif isinstance(data, ArraySource) and data.columns:
         inputs = inputs or Inputs(task, data.columns)
     elif is_frame(x) and not (isinstance(data, ArraySource) or columns_of(task) or input_names(task)):

@@ -180,7 +180,7 @@ def test_a_new_account_has_room_for_every_function(aws: Assembly) -> None:
 
 def test_a_state_that_writes_models_to_files_has_as_much_disk_as_memory(aws: Assembly) -> None:
     steps = [*(PROJECT / "edgetrain/server/rounds").glob("*.py"), *(PROJECT / "edgetrain/server/central").glob("*.py")]
-    writing = {step.stem for step in steps if re.search(r"\b(fetched|unpacked|tempfile)[(.]", step.read_text())}
+    writing = {step.stem for step in steps if re.search(r"\b(fetch_files|unpacked|tempfile)[(.]", step.read_text())}
     writing = {"evaluate_model" if name == "evaluate_version" else name for name in writing}
     sizes = {
         name: (one["Properties"].get("EphemeralStorage", {}).get("Size"), one["Properties"]["MemorySize"])

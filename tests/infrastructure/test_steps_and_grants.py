@@ -53,6 +53,7 @@ from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.get_site_work import get_site_work
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.live_comparison import fetch_files
 from edgetrain.server.rounds.aggregate_tile import aggregate_tile
 from edgetrain.server.rounds.close_round import close_round
 from edgetrain.server.rounds.evaluate_model import evaluate_model
@@ -71,7 +72,6 @@ from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
-from edgetrain.server.state.live_comparison import fetched
 from edgetrain.server.state.run_context import site_store
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.base import read_record, write_record
@@ -365,7 +365,7 @@ def measure_as_detector(watched: Watched) -> None:
     export = kept.models.put_once(keys.model_file("toy", 1, keys.MODEL_FILE), b"model").stored
     entry = FileEntry(name=keys.MODEL_FILE, key=export.key, sha256=export.sha256, size=export.size)
     version = version.model_copy(update={"files": (*version.files, entry)})
-    with watched.calls.of("EvaluateModel"), fetched(kept.models, version, (keys.MODEL_FILE, keys.SPEC_FILE)):
+    with watched.calls.of("EvaluateModel"), fetch_files(kept.models, version, (keys.MODEL_FILE, keys.SPEC_FILE)):
         program = detections()[0]
         record_detector_quality(kept, watched.sessions, program, program.spec, run, 2)
         read_base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))

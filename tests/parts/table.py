@@ -30,7 +30,11 @@ DEPLOYED = (
     "app.py",
     "tests/helpers/cloud/",
 )
-ROUNDS = (*_packages("server/rounds server/central server/state storage"), "training_jobs/")
+ROUNDS = (
+    *_packages("server/rounds server/central server/state storage"),
+    "edgetrain/server/live_comparison.py",
+    "training_jobs/",
+)
 #: The way from a user's files to examples and a task, and from a model to what is said about it.
 DATA = _packages("datasets inputs models/detection sdk/data sdk/tasks")
 RESULTS = _packages("models/inference models/evaluation server/history server/reports sdk/models")

@@ -23,8 +23,8 @@ from edgetrain.contracts.sites.descriptions import (
     SiteColumn,
 )
 from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
+from edgetrain.datasets.tables.client_numbers import MIN_VALUES
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
-from edgetrain.datasets.tables.number_notes import DEVIATIONS, EXPECTED_PART, FEWEST, TENFOLD
 from edgetrain.datasets.tables.survey import (
     MAX_WHOLE,
     Learned,
@@ -33,6 +33,7 @@ from edgetrain.datasets.tables.survey import (
     count_classes,
     infer_classes,
 )
+from edgetrain.datasets.tables.unit_notes import MIN_MAGNITUDE_RATIO, MIN_Z_SCORE, PRIOR_SHARE_OF_SPREAD
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.sums.wide_sums import decode_digits
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Number
@@ -298,10 +299,10 @@ def _two_scales(question: ColumnQuestion, bins: Tally) -> list[str]:
     counts = bins[1:]  # each from its edge on
     below, total = counts.cumsum(), int(counts.sum())
     for lower, empty in Counter(below[counts == 0].tolist()).items():
-        if min(lower, total - lower) >= max(FEWEST, (GROUP if empty > 1 else NEAR_GROUP) * total):
+        if min(lower, total - lower) >= max(MIN_VALUES, (GROUP if empty > 1 else NEAR_GROUP) * total):
             ranks = np.linspace((0, lower), (lower, total), 5)[1:-1]  # of both groups' quartiles
             first, (low, high), third = np.array(question.edges)[np.searchsorted(below, ranks)]
-            if high / low >= max(TENFOLD, (third / first).max() ** (DEVIATIONS * EXPECTED_PART)):
+            if high / low >= max(MIN_MAGNITUDE_RATIO, (third / first).max() ** (MIN_Z_SCORE * PRIOR_SHARE_OF_SPREAD)):
                 middle = math.sqrt(MAGNITUDES[1] / MAGNITUDES[0])
                 return [
                     f"The scale of {question.name} may differ between sites, so check its unit: {lower:,} values are near "

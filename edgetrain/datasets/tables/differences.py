@@ -10,7 +10,8 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import listed
 from edgetrain.datasets.sources import ClientPart
-from edgetrain.datasets.tables.number_notes import FEWEST, ClientNumbers, note_numbers
+from edgetrain.datasets.tables.client_numbers import MIN_VALUES, ClientNumbers
+from edgetrain.datasets.tables.number_notes import note_numbers
 from edgetrain.inputs.tables.columns import Category, Columns, Number
 from edgetrain.tasks.base import Task
 
@@ -27,7 +28,7 @@ MAX_COMPARED: Final = 1_000
 def stray_classes(counts: Mapping[str, int]) -> list[str]:
     """Return a sentence about the classes with a single example, unless all classes are small."""
     strays = [repr(name) for name, count in counts.items() if count == 1]
-    if not strays or max(counts.values()) < FEWEST:
+    if not strays or max(counts.values()) < MIN_VALUES:
         return []
     return [f"Classes with only one example, which may be typos: {listed(strays)}"]
 
@@ -77,7 +78,7 @@ def _note_replaced_value(column: str, counts: Mapping[str, Mapping[str, int]]) -
         rows.update(own)
     match [*groups]:
         case [first, second] if first & second and len(first - second) == len(second - first):
-            if all(rows[word] >= FEWEST for word in first ^ second):
+            if all(rows[word] >= MIN_VALUES for word in first ^ second):
                 shown = _describe_groups([(names, words) for words, names in groups.items()])
                 return [f"Clients have different values of {column}, so check that they write it alike: {shown}"]
     return []
@@ -144,7 +145,7 @@ class Differences:
             or _note_replaced_value(name, counts)
             for name, counts in self._words.items()
         }
-        found |= {name: sentences for name, sentences in note_numbers(self._numbers).items() if sentences}
+        found |= {name: [sentence] for name, sentence in note_numbers(self._numbers).items()}
         names = [name for name, sentences in found.items() if sentences]
         further = names[MAX_REPORTED:]
         reported = [
@@ -156,7 +157,7 @@ class Differences:
         return reported
 
     def _add_words(self, column: str, client: str, counts: Mapping[str, int]) -> None:
-        if sum(counts.values()) >= max(FEWEST, 2 * len(counts)):  # otherwise chance decides which values it has
+        if sum(counts.values()) >= max(MIN_VALUES, 2 * len(counts)):  # otherwise chance decides which values it has
             self._words.setdefault(column, {})[client] = counts
 
     def _add_codes(self, column: str, client: str, values: Array) -> None:

@@ -1,9 +1,11 @@
-"""Import tables: each row is an example."""
+"""Import tables, in which each row is an example.
+
+An import encodes the tables one by one, joins the rows of each client, and splits these into a training and a test part.
+"""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
-from dataclasses import asdict, replace
-from functools import cached_property
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import asdict, dataclass, field, replace
 from itertools import groupby, islice
 from pathlib import Path
 from typing import Any, ClassVar
@@ -11,59 +13,107 @@ from typing import Any, ClassVar
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes, note_other_classes
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.copies import Beginnings
 from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files
 from edgetrain.datasets.holdout.neighbours import Neighbours
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut
-from edgetrain.datasets.named_inputs import choose_columns
 from edgetrain.datasets.owners import client_ids, divide_rows
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.datasets.tables.contradictions import check_columns, check_label_column
 from edgetrain.datasets.tables.differences import Differences
+from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.arrays.examples import expected_number, first_outside
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
-from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
 from edgetrain.inputs.tables.columns import Columns, Date, Number
-from edgetrain.inputs.tables.examples import Form, note_unused
-from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
-from edgetrain.inputs.tables.labels import skip_new_classes
-from edgetrain.inputs.tables.persons import Persons, person_keys
+from edgetrain.inputs.tables.persons import Persons
 from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
-from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.base import Task
+
+
+@dataclass(frozen=True)
+class _ClientRows:
+    """Some or all of a client's examples. `where` names their place in messages."""
+
+    client: str
+    where: str
+    examples: Examples
+
+
+@dataclass
+class _Findings:
+    """What one pass over the tables collects besides the examples.
+
+    Attributes:
+        remarks: what was skipped or changed, for the user.
+        sides: which examples are for training and which for testing, also in earlier imports.
+        neighbours: whether consecutive rows resemble each other, as in a log.
+        beginnings: the first rows of each table, by which a copy of a file is noticed.
+        persons: each table's persons. Only a site or a device, which is a single client, has this and the next two.
+        files: each table's file, with its number of examples.
+        origins: the same, with the table's name for messages.
+    """
+
+    remarks: Remarks
+    sides: Sides
+    neighbours: Neighbours
+    beginnings: Beginnings = field(default_factory=Beginnings)
+    persons: list[Persons] = field(default_factory=list)
+    files: list[tuple[Path | None, int]] = field(default_factory=list)
+    origins: list[tuple[str, int]] = field(default_factory=list)
+
+    def add_table(self, encoded: EncodedTable, examples: Examples, columns: Columns, tables: Tables) -> None:
+        """Record the table that `tables` has read last."""
+        x, y, _ = examples
+        self._recognise_rows(encoded.table, x, columns)
+        self.beginnings.note_repeat(encoded.table.name, x, y, self.remarks)
+        if encoded.persons is not None:
+            self.persons.append(encoded.persons)
+        if encoded.client_place is None and tables.options.owner:
+            self.files.append((tables.last_file, len(y)))
+            self.origins.append((tables.find_origin(encoded.table), len(y)))
+
+    def _recognise_rows(self, table: Table, x: Array, columns: Columns) -> None:
+        """Find a table's rows among those that the task had with other columns, by encoding them as it did then."""
+        for earlier in (Columns.of_json(one) for one in self.sides.known.columns if one != columns.to_json()):
+            filled = (replace(one, mean=one.mean or 0.0) if isinstance(one, Number) else one for one in earlier.columns)
+            try:
+                self.sides.recognise(x, Columns(*filled).encode(earlier.fill_added(replace(table, notes=[]))))
+            except DataFileInvalid:
+                self.remarks.name(
+                    "Rows may change sides, because they lack the columns of an earlier version", table.name
+                )
 
 
 class TableSource(ClientSource):
-    """Tables with a column of labels, or one for each label or number that is learned.
-
-    The task's `columns` encode the inputs. Without them, the inputs are the other columns of numbers, in the order of `choose_columns`.
-    """
+    """Tables with a column of labels, or one for each label or number that is learned."""
 
     kind: ClassVar[str] = "csv"
 
     def __init__(self, task: Task, tables: Tables, hold_out: HoldOut, *, skips_new_classes: bool = False) -> None:
-        self._skips_new_classes = skips_new_classes and task.kind == "classification"
-        options, own = tables.options, columns_of(task)
-        label = options.label_column or (task.label_column if task.kind == "classification" else None)
-        self._task, self._tables, self._hold_out = task, tables, hold_out
-        self._form = Form.create(task.name, task.kind, task.labels, label, own)
-        self.reading = self._form.adapt_reading(options.reading)
-        self._clients, self.has_owners = options.clients or len(tables), options.clients is None
-        taken = {plain(name) for name in (*self._form.learned, *(own.names if own else ()))}
+        options = tables.options
+        self._task = task
+        self._tables = tables
+        self._hold_out = hold_out
+        self._encoder = TableEncoder(task, tables, skips_new_classes=skips_new_classes)
+        self._form = self._encoder.form
+        self._clients = options.clients or len(tables)
+        self.reading = self._encoder.reading
+        self.has_owners = options.clients is None
         check_columns(task, self._form, options)
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
                 check_label_column(task, table, options.label_column)
-        self.weighted = (
-            self._first is not None and self._first[0].find(SAMPLE_WEIGHT) is not None and SAMPLE_WEIGHT not in taken
-        )
+        self.weighted = self._encoder.is_weighted
+
+    @property
+    def inputs(self) -> InputColumns:
+        """The encoding of the inputs."""
+        return self._encoder.choose_inputs(self.earlier_columns)
 
     def description(self) -> Mapping[str, Any]:
         """Return the tables by hash, and the options that were given."""
@@ -71,54 +121,44 @@ class TableSource(ClientSource):
         columns = self._form.columns.columns if self._form.columns else ()
         if all(column.day_first == options["day_first"] for column in columns if isinstance(column, Date)):
             del options["day_first"]  # it changes nothing
-        given = {name: value for name, value in options.items() if value not in (None, (), {})}
-        label = {"label_column": self._form.learned[0]} if len(self._form.learned) == 1 else {}
-        order = {"columns": [*self.inputs[0].names]} if self._first and not self._form.columns else {}
-        return {
+        description: dict[str, Any] = {
             "kind": self.kind,
             "files": self._tables.hashes(),
             "hold_out": asdict(self._hold_out),
-            **given,
-            **label,
-            **order,
         }
+        description |= {name: value for name, value in options.items() if value not in (None, (), {})}
+        if len(self._form.learned) == 1:
+            description["label_column"] = self._form.learned[0]
+        if self._encoder.has_examples and not self._form.columns:
+            description["columns"] = [*self.inputs.columns.names]
+        return description
 
     def __len__(self) -> int:
         """Return the number of parts: two for each client, as far as the clients are known."""
         return 2 * self._clients
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts, client by client."""
-        remarks, options = self._tables.remarks(), self._tables.options
-        persons: list[Persons] = []  # only an owner names them, whose pieces are all read before its parts
-        files: list[tuple[Path | None, int]] = []
-        sides, neighbours = Sides(self.earlier_sides), Neighbours(self._hold_out)
-        pieces: Any = self._pieces(remarks, persons, files, sides, neighbours)
-        is_by_file = (options.client_column, options.clients, options.owner) == (None, None, None)
-        pieces = _by_client(pieces) if is_by_file else self._gather_clients(pieces, remarks, sides)
-        parts = (
-            part
-            for client, where, examples in pieces
-            for part in make_parts(
-                self._task,
-                client,
-                where,
-                examples,
-                replace(self._hold_out, clients=self._clients),
-                sides,
-                np.concatenate(persons) if persons else None,
-                repeat_files(files) if files else None,
-            )
-        )
-        columns = None if self._first is None else self.inputs[0]
-        differences = Differences(self._task, columns, self._form.learned, are_owners=options.clients is None)
+        """Yield the parts, client by client. The notes and caveats are complete after the last one."""
+        options = self._tables.options
+        inputs = self.inputs if self._encoder.has_examples else None
+        columns = None if inputs is None else inputs.columns
+        if columns is not None and not self._form.columns:
+            self.columns = columns.names
+        findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), Neighbours(self._hold_out))
+        self.origins = {"train": findings.origins}
+        differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)
+
+        pieces = self._read_pieces(inputs, findings)
+        clients = self._join_clients(pieces, findings)
+        parts = (part for rows in clients for part in self._split_client(rows, findings))
         yield from parts if options.owner else differences.watch(parts)
-        self.notes = [*remarks.sentences(), *differences.sentences(), *sides.describe_copies()]
-        self.caveats = (
-            []
-            if persons
-            else neighbours.list_caveats(is_divided=options.clients is not None, is_one_owner=bool(options.owner))
-        )
+
+        self.notes = [*findings.remarks.sentences(), *differences.sentences(), *findings.sides.describe_copies()]
+        self.caveats = []
+        if not findings.persons:
+            self.caveats = findings.neighbours.list_caveats(
+                is_divided=not self.has_owners, is_one_owner=bool(options.owner)
+            )
 
     def read(self, file: Path) -> Table:
         """Read a further table as the clients' tables are read."""
@@ -126,172 +166,95 @@ class TableSource(ClientSource):
 
     def encode_table(self, table: Table) -> tuple[Array, Array]:
         """Return the examples and labels of a further table, such as a test set."""
-        table, y, *_ = self._form.extract_labels(self._adapt(table, Counter()))
-        return self.inputs[0].encode(table), y
+        return self._encoder.encode_further(table, self.inputs)
 
-    def _adapt(self, table: Table, skipped: Counter[str]) -> Table:
-        """Return a table that is older or newer than the task as the task takes it, and count the rows that are `skipped`."""
-        if self._skips_new_classes and (place := table.find(self._form.learned[0])) is not None:
-            table, counts = skip_new_classes(table, place, Classes(self._form.labels))
-            skipped.update(counts)
-        return table if self._form.columns is None else self._form.columns.fill_added(table)
-
-    @cached_property
-    def _first(self) -> tuple[Table, list[int]] | None:
-        """Return the first table with examples, and the positions of its labels and weights."""
-        for _, read in self._tables.read(self.reading, Remarks()):
-            table, _, _, learned = self._form.extract_labels(self._adapt(read, Counter()))
-            if len(table):
-                return table, learned
-        return None
-
-    @property
-    def inputs(self) -> tuple[Columns, list[int] | None]:
-        """Return the encoding of the inputs, and their positions if not all have a name of their own."""
-        if self._form.columns is not None:
-            return self._form.columns, None
-        if self._first is None:
-            raise DataFileInvalid(f"task {self._task.name}: the tables have no rows with labels: expected at least one")
-        table, learned = self._first
-        client, ignored, kept = self._tables.places(table)
-        others = [place for place in range(len(table.names)) if place not in (*learned, client, *ignored)]
-        places = plain_inputs(table, others, self._task.x.size, self._task.name, kept)
-        names = [table.names[place] for place in places]
-        if not all(names) or len(set(names)) < len(names):
-            return Columns(*map(Number, names)), places
-        return choose_columns(self._task, table.where, names, self.earlier_columns), None
-
-    def _pieces(
-        self,
-        remarks: Remarks,
-        persons: list[Persons],
-        files: list[tuple[Path | None, int]],
-        sides: Sides,
-        neighbours: Neighbours,
-    ) -> Iterator[tuple[str, str, Examples]]:
-        """Yield the examples of each table with its client and its name, or with `client_column` those of each client in it.
-
-        With `person_column`, the persons of each table's examples are appended to `persons`. An owner's `files` get their numbers of rows.
-        """
-        if self._first is not None:
-            columns, fixed = self.inputs
-            self.columns = () if self._form.columns else columns.names
-        self.origins, skipped = {"train": []}, Counter[str]()
-        beginnings, person = Beginnings(), self._tables.options.person_column
-        for client, read in self._tables.read(self.reading, remarks):
-            owner = self._tables.places(read)[0]
-            owned = read if owner is None else read.drop_rows(read.numbers(owner).gaps, "Skipped rows without a client")
-            table, y, weights, learned = self._form.extract_labels(self._adapt(owned, skipped))
-            if len(table):
-                if self.weighted != (weights is not None):
-                    raise DataFileInvalid(
-                        f"{table.where}: expected the column {SAMPLE_WEIGHT} in all tables, or in none"
-                    )
-                places = fixed or [
-                    table.place(name, f"the columns of {'the task' if self._form.columns else 'the first table'}")
-                    for name in columns.names
-                ]
-                x = self._check_ranges(table, columns.encode(table, places), places)
-                self._check_clocks(table, places)
-                _recognise_rows(table, x, columns, sides, remarks)
-                persons += [] if person is None else [person_keys(table, person)]
-                note_unused(table, [*places, *learned, owner, None if person is None else table.find(person)])
-                if owner is None and self._tables.options.owner:
-                    self.origins["train"].append((self._tables.find_origin(table), len(y)))
-                    files.append((self._tables.last_file, len(y)))
-                beginnings.note_repeat(table.name, x, y, remarks)
-                for name, rows in [(client, slice(None))] if owner is None else group_rows(table, owner):
-                    neighbours.add_examples(x[rows], y[rows])
-                    yield name, table.where, (x[rows], y[rows], None if weights is None else weights[rows])
-            for remark, what in table.notes:
-                remarks.name(remark, what)
-        note_other_classes(skipped, remarks)
+    def _read_pieces(self, inputs: InputColumns | None, findings: _Findings) -> Iterator[_ClientRows]:
+        """Yield the examples of each table, or with a column of clients those of each client in it."""
+        skipped = Counter[str]()
+        for client, table in self._tables.read(self.reading, findings.remarks):
+            encoded = self._encoder.encode(table, inputs)
+            skipped.update(encoded.skipped)
+            if inputs is not None and encoded.examples is not None:
+                findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
+                for piece in _divide_table(encoded, encoded.examples, client):
+                    findings.neighbours.add_examples(*piece.examples[:2])
+                    yield piece
+            for remark, place in encoded.table.notes:
+                findings.remarks.name(remark, place)
+        note_other_classes(skipped, findings.remarks)
         if self.columns:
-            remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
+            findings.remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
 
-    def _check_ranges(self, table: Table, x: Array, places: list[int]) -> Array:
-        """Check that columns have the units of the first table and the task's range, and note whole numbers that float32 rounds."""
-        first = table if self._first is None else self._first[0]
-        for place in places if table.units and first.units else ():
-            unit, wanted = table.units[place], first.units[first.find(table.names[place]) or 0]
-            if unit and wanted and plain(unit) != plain(wanted):
-                raise DataFileInvalid(
-                    f"{table.where}: {table.describe_column(place)} is in {unit}: expected {wanted}, as in {first.where}"
-                )
-        if self._form.columns is None and (wrong := first_outside(x, self._task.x_range)) is not None:
-            raise DataFileInvalid(
-                f"{table.cell(wrong[0], places[wrong[1]])}: expected {expected_number(self._task.x_range)}"
-            )
-        for place in places:
-            values = table.numbers(place).values
-            large = values[np.abs(values) > EXACT]
-            if (large % 1 == 0).all() and (large.astype(np.float32) != large).any():
-                table.notes.append(
-                    (
-                        f"Whole numbers of {table.describe_column(place)} above {EXACT:,} are rounded to float32",
-                        table.name,
-                    )
-                )
-        return x
+    def _join_clients(self, pieces: Iterator[_ClientRows], findings: _Findings) -> Iterator[_ClientRows]:
+        """Yield all examples of each client. Unless each has its own file or folder, this first reads all tables."""
+        options = self._tables.options
+        if options.client_column is None and options.clients is None and options.owner is None:
+            yield from _join_consecutive(pieces)
+            return
+        if options.clients is None:
+            by_name = _join_by_name(pieces)
+        else:  # `--clients` replaces those of the tables
+            by_name = self._pool_and_divide(pieces, options.clients, findings.sides)
+        self._clients = len(by_name)
+        ids = client_ids(by_name, findings.remarks)
+        for name in sorted(by_name, key=ids.__getitem__):
+            yield _ClientRows(ids[name], f"client {name}", by_name.pop(name))
 
-    def _check_clocks(self, table: Table, places: list[int]) -> None:
-        """Refuse a clock among the inputs. It is only noted if the task names it, or if the reader cannot change the task."""
-        kept = self._tables.places(table)[2]
-        for place in places:
-            name = table.names[place]
-            if place in kept or not is_clock(name, table.numbers(place).values, is_strict=True):
-                continue
-            if name and self._form.columns is None and self._tables.options.owner is None:
-                raise DataFileInvalid(
-                    f"{table.where}: {name} would be an input, but {IS_CLOCK}: expected {len(places)} columns besides it, or "
-                    f"--keep-column {name}"
-                )
-            table.notes.append(
-                (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)
-            )
+    def _pool_and_divide(self, pieces: Iterator[_ClientRows], clients: int, sides: Sides) -> dict[str, Examples]:
+        """Return the examples of all tables, divided among this number of made-up clients."""
+        of_tables = [piece.examples for piece in pieces]
+        if not of_tables:
+            return {}
+        pooled = join_parts(of_tables)
+        labels = pooled[1]
+        sides.pooled = len(labels)
+        if self._task.kind != "regression":
+            labels = labels.astype(np.int64)
+        divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out)
+        return {name: _select_rows(pooled, rows) for name, rows in divided.items()}
 
-    def _gather_clients(
-        self, pieces: Iterator[tuple[str, str, Examples]], remarks: Remarks, sides: Sides
-    ) -> Iterator[tuple[str, str, Examples]]:
-        """Join the pieces of each client; or join all, and divide them among the clients."""
-        options, by_name = self._tables.options, defaultdict[str, list[Examples]](list)
-        for name, _, examples in pieces:
-            by_name[name if options.clients is None else ""].append(examples)
-        whole = {name: join_parts(parts) for name, parts in by_name.items()}
-        if options.clients is not None and whole:
-            x, y, weights = whole.pop("")
-            sides.pooled = len(y)
-            kinds = y if self._task.kind == "regression" else y.astype(np.int64)
-            for name, rows in divide_rows(kinds, options.clients, options.alpha, self._hold_out).items():
-                whole[name] = x[rows], y[rows], None if weights is None else weights[rows]
-        ids, self._clients = client_ids(whole, remarks), len(whole)
-        for name in sorted(whole, key=ids.__getitem__):
-            yield ids[name], f"client {name}", whole.pop(name)
+    def _split_client(self, rows: _ClientRows, findings: _Findings) -> Iterable[ClientPart]:
+        """Return a client's training and test part."""
+        hold_out = replace(self._hold_out, clients=self._clients)
+        persons = np.concatenate(findings.persons) if findings.persons else None
+        files = repeat_files(findings.files) if findings.files else None
+        return make_parts(self._task, rows.client, rows.where, rows.examples, hold_out, findings.sides, persons, files)
 
 
-def _recognise_rows(table: Table, x: Array, columns: Columns, sides: Sides, remarks: Remarks) -> None:
-    """Find a table's rows among those that the task had with other columns, by encoding them as it did then."""
-    for earlier in (Columns.of_json(one) for one in sides.known.columns if one != columns.to_json()):
-        filled = (replace(one, mean=one.mean or 0.0) if isinstance(one, Number) else one for one in earlier.columns)
-        try:
-            sides.recognise(x, Columns(*filled).encode(earlier.fill_added(replace(table, notes=[]))))
-        except DataFileInvalid:
-            remarks.name("Rows may change sides, because they lack the columns of an earlier version", table.name)
+def _divide_table(encoded: EncodedTable, examples: Examples, client: str) -> Iterator[_ClientRows]:
+    """Yield a table's examples by the clients in its column. Without one, all belong to `client`."""
+    if encoded.client_place is None:
+        yield _ClientRows(client, encoded.table.where, examples)
+        return
+    for name, rows in group_rows(encoded.table, encoded.client_place):
+        yield _ClientRows(name, encoded.table.where, _select_rows(examples, rows))
 
 
-def _by_client(pieces: Iterator[tuple[str, str, Examples]]) -> Iterator[tuple[str, str, Examples]]:
+def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
     """Join the tables of each client's folder, which follow each other."""
-    for client, group in groupby(pieces, key=lambda piece: piece[0]):
-        _, places, parts = zip(*group, strict=True)
-        yield client, places[0] if len(places) == 1 else f"client {client}", join_parts(parts)
+    for client, group in groupby(pieces, key=lambda piece: piece.client):
+        own = list(group)
+        where = own[0].where if len(own) == 1 else f"client {client}"
+        yield _ClientRows(client, where, join_parts([piece.examples for piece in own]))
+
+
+def _join_by_name(pieces: Iterator[_ClientRows]) -> dict[str, Examples]:
+    by_name = defaultdict[str, list[Examples]](list)
+    for piece in pieces:
+        by_name[piece.client].append(piece.examples)
+    return {name: join_parts(parts) for name, parts in by_name.items()}
+
+
+def _select_rows(examples: Examples, rows: Array) -> Examples:
+    x, y, weights = examples
+    return x[rows], y[rows], None if weights is None else weights[rows]
 
 
 def group_rows(table: Table, place: int) -> list[tuple[str, Any]]:
-    cells, codes = distinct(table.columns[place])
-    names, merged = np.unique([*map(read_cell_text, cells)], return_inverse=True)
-    owners = merged[codes]
-    return [
-        *zip(
-            names.tolist(), np.split(np.argsort(owners, kind="stable"), np.bincount(owners).cumsum()[:-1]), strict=True
-        )
-    ]
+    """Return each text of the column at `place`, in sorted order, with the numbers of the rows that have it."""
+    cells, cell_of_row = distinct(table.columns[place])
+    names, name_of_cell = np.unique([*map(read_cell_text, cells)], return_inverse=True)
+    name_of_row = name_of_cell[cell_of_row]
+    ends = np.bincount(name_of_row).cumsum()
+    groups = np.split(np.argsort(name_of_row, kind="stable"), ends[:-1])
+    return list(zip(names.tolist(), groups, strict=True))

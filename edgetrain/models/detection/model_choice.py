@@ -83,11 +83,12 @@ def keep(model: str, why: str, survey: Survey) -> ModelChoice:
 
 def _suited(survey: Survey) -> tuple[str, str]:
     is_alike = survey.difference <= ALIKE
-    differ = f"they differ by {format_percent(survey.difference, None)}; the limit is {format_percent(ALIKE, None)}"
+    differ = f"they differ by {format_percent(survey.difference, decimals=None)}; the limit is {format_percent(ALIKE, decimals=None)}"
     scenes = f"the scenes {'look alike' if is_alike else 'vary'} ({differ})"
 
     def sizes(limit: float) -> str:
-        return f"the smallest tenth span up to {format_percent(survey.size, None)} of an image's side; the limit is {format_percent(limit, None)}"
+        size = format_percent(survey.size, decimals=None)
+        return f"the smallest tenth span up to {size} of an image's side; the limit is {format_percent(limit, decimals=None)}"
 
     if is_alike and survey.size < TINY:
         return LARGE, f"many objects are tiny ({sizes(TINY)})"

@@ -37,18 +37,20 @@ def compare_on_same_data(
         return published
     try:
         with quiet():  # LiteRT prints a greeting
-            from edgetrain.server.state.live_comparison import measure_both
+            from edgetrain.server.live_comparison import measure_both
 
-            of_owner, of_other, caveats = measure_both(federation.models, owner, other, examples, index)
+            of_owner, measured = measure_both(federation.models, owner, other, examples, index)
     except (DataInvalid, ObjectNotFound) as error:  # a damaged version must not prevent its own replacement
         note(f"The versions are not measured on the same examples: {error}.")
         return published
-    if isinstance(of_other, str):
+    if measured.obstacle is not None:
         note(
-            f"Version {other.version} is not measured on the test set of version {owner.version}, because {of_other}: "
+            f"Version {other.version} is not measured on the test set of version {owner.version}, because {measured.obstacle}: "
             "compare them on files, with `edgetrain evaluate --data`."
         )
         return published
+    of_other = measured.metrics
+    caveats = measured.caveats
     if other.version > owner.version:  # its data are later, so the import of this test set could not count them
         from edgetrain.sdk.data.side_history import read_history
 

@@ -1,8 +1,8 @@
 """`edgetrain.evaluate`: measure a published model on labelled files of this machine."""
 
 import glob
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -50,7 +50,7 @@ from edgetrain.sdk.models.exports import EXPORT_FOLDER, ONNX_FILES, Exporter, No
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
-from edgetrain.server.state.live_comparison import measure_by_names
+from edgetrain.server.live_comparison import NotComparable, measure_by_names
 from edgetrain.server.state.trainer_files import delivery_from
 from edgetrain.storage.base import parse_record
 from edgetrain.storage.folder import FolderStore
@@ -113,14 +113,14 @@ def evaluate_folder(
     check, parts = None, list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
-        with quiet():
+        with quiet(), _refuse_other_labels(version):
             measured = measure_by_names(
                 partial(measure, folder, labelled, x, y, _number_clients(clients), owners=clients),
                 version,
                 spec,
                 labelled,
             )
-        metrics, quality, examples = _summarize(measured, version, labelled, y, clients)
+        metrics, quality, examples = _summarize(measured, labelled, y, clients)
     else:
         delivery = exported.delivery if isinstance(exported, Exporter) else _deliver_task_files(folder, spec)
         program: Program | None = _load_changed_trainer(spec, trainer_file, exported)
@@ -139,11 +139,12 @@ def evaluate_folder(
                 quality = add_caveats(quality, describe_difference(check))
         else:
             x, y = as_array(tested[0]), tested[1][spec.y[0].name]
-            measured = "its trainer has no `predict`"
-            if spec.trainer is None or spec.predicts:
+            with _refuse_other_labels(version):
+                if spec.trainer is not None and not spec.predicts:
+                    raise NotComparable("its trainer has no `predict`")
                 measure_with = partial(_measure_other_labels, program, weights, labelled, x, y, min_score, clients)
                 measured = measure_by_names(measure_with, version, spec, labelled)
-            metrics, quality, examples = _summarize(measured, version, labelled, y, clients)
+            metrics, quality, examples = _summarize(measured, labelled, y, clients)
     overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
     found = describe_evaluation(
@@ -167,12 +168,19 @@ def _read_with_related_labels(
     return spec, x, y, notes, clients
 
 
-def _summarize(measured: Measured | str, version: int | None, spec: TaskSpec, y: Array, clients: list[str]) -> Results:
-    """Return the results of `measure_by_names`, or raise its reason as a `UsageError`."""
-    if isinstance(measured, str):
+@contextmanager
+def _refuse_other_labels(version: int | None) -> Iterator[None]:
+    """Convert `NotComparable` into a `UsageError` with its remedy."""
+    try:
+        yield
+    except NotComparable as reason:
         raise UsageError(
-            f"version {version} cannot be measured by other labels, because {measured}: measure it alone, on files with its own"
-        )
+            f"version {version} cannot be measured by other labels, because {reason}: measure it alone, on files with its own"
+        ) from reason
+
+
+def _summarize(measured: Measured, spec: TaskSpec, y: Array, clients: list[str]) -> Results:
+    """Return the metrics of a measurement, its results with their caveats, and the number of its examples."""
     if measured.assessment is not None:
         return measured.metrics, add_caveats(measured.assessment, measured.caveats), len(y)
     findings = findings_in(measured.found, y, spec.labels, measured.min_score, _number_clients(clients), clients)

@@ -23,8 +23,8 @@ from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.server.central.trained import read_training, unpacked
+from edgetrain.server.live_comparison import measure_live
 from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.state.live_comparison import measure_live
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.storage.base import read_record, read_verified, write_record
 
@@ -53,17 +53,16 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
             images, objects = _examples(stores, index.validation)
             shown = measure(trained.folder, spec, images, objects)
         live = find_live(stores.models, training.task)
-        of_live = "" if live is None else measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
+        of_live = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
-    live_metrics, caveats = (of_live, ()) if isinstance(of_live, str) else (of_live.metrics, of_live.caveats)
     change = find_change(stores.models.get, spec, live)
     decision = decide_promotion(
         spec.metrics[0],
         metrics,
         live,
-        live_metrics,
+        of_live.obstacle or of_live.metrics,
         training.input.margin,
-        (*caveats, *index.earlier_caveats),
+        (*of_live.caveats, *index.earlier_caveats),
         change=change,
         is_accepted=training.input.accept_interface_change,
     )
@@ -75,7 +74,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         metrics=metrics,
         by_class=measured.by_class,
         live_version=None if live is None else live.version,
-        live_metrics=None if isinstance(of_live, str) else of_live.metrics,
+        live_metrics=of_live.metrics or None,
         live_by_class={} if isinstance(of_live, str) else of_live.by_class,
         is_good_enough=decision.is_good_enough,
         why=decision.why,

@@ -152,21 +152,19 @@ def _read_manifest(stores: RoundStores, run: RunRecord) -> Manifest:
 
 def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Array, y: Array) -> Measured:
     """Measure the version's `model.tflite`. Raises `InvalidRunInput` if the stored examples cannot give it its input exactly."""
-    from edgetrain.server.state.live_comparison import (
-        measure_live,
-    )  # here, so that rounds do not import the readers of tables
+    # Here, so that rounds do not import the readers of tables.
+    from edgetrain.server.live_comparison import NotComparable, measure_version
 
     manifest = _read_manifest(stores, run)
     with tempfile.TemporaryDirectory() as folder:
         if spec.own_metrics or spec.masked:
             program = stores.models.get(keys.program_file(run.task, run.program_id, keys.PROGRAM_FILE))
             Path(folder, keys.PROGRAM_FILE).write_bytes(program)
-        measured = measure_live(
-            stores.models, manifest, Path(folder), spec, x, y, read_run_index(stores, run), may_scale=False
-        )
-    if isinstance(measured, str):
-        raise InvalidRunInput(
-            f"version {manifest.version} cannot be measured in the cloud, because {measured}: "
-            "measure it on files, with `edgetrain evaluate --data`"
-        )
-    return measured
+        index = read_run_index(stores, run)
+        try:
+            return measure_version(stores.models, manifest, Path(folder), spec, x, y, index, may_scale=False)
+        except NotComparable as reason:
+            raise InvalidRunInput(
+                f"version {manifest.version} cannot be measured in the cloud, because {reason}: "
+                "measure it on files, with `edgetrain evaluate --data`"
+            ) from reason

@@ -18,9 +18,9 @@ from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.models.evaluation.comparison import decide_promotion, warn_beside_verdict
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.inference.versions import list_needed_files
+from edgetrain.server.live_comparison import fetch_files, measure_both
 from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.server.state.central.promotions import Promotions
-from edgetrain.server.state.live_comparison import fetched, measure_both
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.storage.base import parse_record, read_record
@@ -76,24 +76,24 @@ def _promote_if_good_enough(
 def _judge_version(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> RunPromotion:
     """Return whether the version may replace the live version, and why. If the two cannot be compared, a person has to decide."""
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
-    with fetched(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
+    with fetch_files(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:
             return RunPromotion(is_promoted=False, why=str(error), obstacle="failed")
         spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
     index = read_run_index(stores, run)
-    metrics, live_metrics, caveats = measure_both(
-        stores.models, manifest, live, read_test_set(stores, index.test), index, deadline
-    )
+    metrics, of_live = measure_both(stores.models, manifest, live, read_test_set(stores, index.test), index, deadline)
     in_verdict = index.list_caveats(run.input.base_version)
-    caveats += () if run.is_protected else tuple(one for one in index.earlier_caveats if one not in in_verdict)
+    caveats = of_live.caveats
+    if not run.is_protected:
+        caveats += tuple(one for one in index.earlier_caveats if one not in in_verdict)
     change = find_change(stores.models.get, manifest, live)
     decision = decide_promotion(
         spec.metrics[0],
         manifest.metrics | metrics,
         live,
-        live_metrics,
+        of_live.obstacle or of_live.metrics,
         0,
         caveats,
         change=change,

@@ -6,8 +6,9 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, FileEntry, RunRecord
 from edgetrain.federated import weights
 from edgetrain.models.runtime.frozen import Measured
+from edgetrain.server import live_comparison
 from edgetrain.server.rounds import promote_result as step
-from edgetrain.server.state import live_comparison, version_interfaces
+from edgetrain.server.state import version_interfaces
 from edgetrain.storage.base import read_record
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.programs import SPEC
@@ -15,7 +16,12 @@ from tests.helpers.rounds.federation import Federation
 
 
 def scoring(value):
-    return lambda *_: "it differs" if value is None else Measured({SPEC.metrics[0]: value}, {})
+    def measure(*_):
+        if value is None:
+            raise live_comparison.NotComparable("it differs")
+        return Measured({SPEC.metrics[0]: value}, {})
+
+    return measure
 
 
 def as_if_frozen(patch) -> None:

@@ -1,8 +1,17 @@
-/** Changes a sound's rate, like `edgetrain/inputs/audio/resampling.py`, which explains the filter. */
+/** Changes a sound's rate with a polyphase filter: a sinc under a Kaiser window. Each output sample is a weighted sum of the input
+ * samples around it. `edgetrain/inputs/audio/resampling.py` gives the same numbers.
+ */
 
 import { concatenate } from "./recording";
 
-const [CUTOFF, ZERO_CROSSINGS, KAISER_BETA, MAX_PHASES] = [0.92, 32, 8, 2048];
+/** The filter halves amplitudes at this share of the lower Nyquist frequency. */
+const CUTOFF = 0.92;
+/** The length of the sinc on each side. */
+const ZERO_CROSSINGS = 32;
+/** The window's shape, which takes 80 dB from all above the Nyquist frequency. */
+const KAISER_BETA = 8;
+/** Usual rates need at most 640 phases. Others get the nearest earlier one of this many. */
+const MAX_PHASES = 2048;
 
 export function sinc(x: number): number {
   return x === 0 ? 1 : Math.sin(Math.PI * x) / (Math.PI * x);
@@ -11,7 +20,8 @@ export function sinc(x: number): number {
 /** Return the modified Bessel function of order 0. */
 function computeBessel(x: number): number {
   let sum = 1;
-  for (let [k, term] = [1, 1]; term > 1e-17 * sum; k++) {
+  let term = 1;
+  for (let k = 1; term > 1e-17 * sum; k++) {
     term *= (x / 2 / k) ** 2;
     sum += term;
   }
@@ -22,55 +32,84 @@ function findCommonDivisor(one: number, other: number): number {
   return other === 0 ? one : findCommonDivisor(other, one % other);
 }
 
+interface Filter {
+  /** The number of input samples on each side of an output sample that count for it. */
+  readonly reach: number;
+  /** Their weights, for each position that an output sample can have between two input samples. */
+  readonly phases: readonly Float64Array[];
+}
+
+function designFilter(sourceRate: number, targetRate: number): Filter {
+  const cutoff = CUTOFF * Math.min(1, targetRate / sourceRate);
+  const reach = Math.ceil(ZERO_CROSSINGS / cutoff);
+  const windowPeak = computeBessel(KAISER_BETA);
+  const weigh = (distance: number) => {
+    const taper = computeBessel(KAISER_BETA * Math.sqrt(1 - (distance / reach) ** 2));
+    return (cutoff * sinc(cutoff * distance) * taper) / windowPeak;
+  };
+  const phaseCount = Math.min(targetRate / findCommonDivisor(sourceRate, targetRate), MAX_PHASES);
+  const phases = Array.from({ length: phaseCount }, (_, phase) =>
+    new Float64Array(2 * reach).map((_, tap) => weigh(tap + 1 - reach - phase / phaseCount)),
+  );
+  return { reach, phases };
+}
+
+/** Resamples a sound that arrives in pieces, without shifting it. The result does not depend on their sizes. */
 export class Resampler {
-  readonly #reach: number;
-  readonly #phases: readonly Float64Array[];
-  /** The input from the first tap of the next output sample on. */
-  #held: Float32Array;
-  #read = 0;
-  #written = 0;
+  readonly #filter: Filter;
+  /** The input from the first tap of the next output sample on. Silence precedes the sound. */
+  #pending: Float32Array;
+  #samplesRead = 0;
+  #samplesWritten = 0;
 
   constructor(
-    private readonly from: number,
-    private readonly to: number,
+    private readonly sourceRate: number,
+    private readonly targetRate: number,
   ) {
-    const [cutoff, length] = [CUTOFF * Math.min(1, to / from), Math.min(to / findCommonDivisor(from, to), MAX_PHASES)];
-    const [reach, peak] = [Math.ceil(ZERO_CROSSINGS / cutoff), computeBessel(KAISER_BETA)];
-    const weigh = (distance: number) =>
-      (cutoff * sinc(cutoff * distance) * computeBessel(KAISER_BETA * Math.sqrt(1 - (distance / reach) ** 2))) / peak;
-    this.#phases = Array.from({ length }, (_, phase) =>
-      new Float64Array(2 * reach).map((_, tap) => weigh(tap + 1 - reach - phase / length)),
-    );
-    this.#reach = reach;
-    this.#held = new Float32Array(reach - 1);
+    this.#filter = designFilter(sourceRate, targetRate);
+    this.#pending = new Float32Array(this.#filter.reach - 1);
   }
 
   /** Return the output that these further samples complete. */
   feed(samples: Float32Array): Float32Array {
-    const { from, to } = this;
-    if (from === to) {
+    if (this.sourceRate === this.targetRate) {
       return samples;
     }
-    const [held, first] = [concatenate([this.#held, samples]), Math.floor((this.#written * from) / to)];
-    this.#read += samples.length;
-    const count = Math.max(0, Math.ceil(((this.#read - this.#reach) * to) / from) - this.#written);
+    const input = concatenate([this.#pending, samples]);
+    const inputStart = this.#findFirstTap(this.#samplesWritten);
+    this.#samplesRead += samples.length;
+    const complete = Math.ceil(((this.#samplesRead - this.#filter.reach) * this.targetRate) / this.sourceRate);
+    const count = Math.max(0, complete - this.#samplesWritten);
     const output = new Float32Array(count).map((_, at) => {
-      const position = (this.#written + at) * from;
-      const weights = this.#phases[Math.floor(((position % to) * this.#phases.length) / to)] as Float64Array;
-      const begin = Math.floor(position / to) - first;
+      const weights = this.#findWeights(this.#samplesWritten + at);
+      const firstTap = this.#findFirstTap(this.#samplesWritten + at) - inputStart;
       let sum = 0;
       for (let tap = 0; tap < weights.length; tap++) {
-        sum += (held[begin + tap] as number) * (weights[tap] as number);
+        sum += (input[firstTap + tap] as number) * (weights[tap] as number);
       }
       return sum;
     });
-    this.#written += count;
-    this.#held = held.subarray(Math.floor((this.#written * from) / to) - first);
+    this.#samplesWritten += count;
+    this.#pending = input.subarray(this.#findFirstTap(this.#samplesWritten) - inputStart);
     return output;
   }
 
   /** Return the rest of the output, as if silence followed. */
   finish(): Float32Array {
-    return this.feed(new Float32Array(this.from === this.to ? 0 : this.#reach));
+    if (this.sourceRate === this.targetRate) {
+      return new Float32Array(0);
+    }
+    return this.feed(new Float32Array(this.#filter.reach));
+  }
+
+  /** Return the position of the first input sample that counts for an output sample, from the start of the leading silence. */
+  #findFirstTap(outputSample: number): number {
+    return Math.floor((outputSample * this.sourceRate) / this.targetRate);
+  }
+
+  #findWeights(outputSample: number): Float64Array {
+    const { phases } = this.#filter;
+    const remainder = (outputSample * this.sourceRate) % this.targetRate;
+    return phases[Math.floor((remainder * phases.length) / this.targetRate)] as Float64Array;
   }
 }

@@ -15,7 +15,7 @@ from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.runtime.frozen import measure
 from edgetrain.sdk.runs.evaluating import evaluate_versions
-from edgetrain.server.state.live_comparison import convert_inputs, measure_by_names
+from edgetrain.server.live_comparison import NotComparable, convert_inputs, measure_by_names
 from edgetrain.tables import Category, Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.fakes.trainers import session_of, simulated
@@ -100,9 +100,12 @@ def test_stored_rows_are_converted_only_if_they_are_exact():
     old, new = make_spec(), make_spec(Category("Line", ["B", "C"]), Number("Heat", mean=7))
     x = np.array([[1, 0, 7], [0, 1, 2], [0, 0, 3]], np.float32)
     assert convert_inputs(old, new, x[:2], ()).tolist() == [[7, 0, 1], [2, 0, 0]]
-    assert "category A of Line" in convert_inputs(old, new, x, ())
-    assert "gaps in Heat" in convert_inputs(old, new, x[:2], [f"Gaps in Heat {UNMARKED_GAPS}"])
-    assert "column Line was removed" in convert_inputs(old, make_spec(HEAT), x[:, 2:], ())
+    with pytest.raises(NotComparable, match="category A of Line"):
+        convert_inputs(old, new, x, ())
+    with pytest.raises(NotComparable, match="gaps in Heat"):
+        convert_inputs(old, new, x[:2], [f"Gaps in Heat {UNMARKED_GAPS}"])
+    with pytest.raises(NotComparable, match="column Line was removed"):
+        convert_inputs(old, make_spec(HEAT), x[:, 2:], ())
 
 
 #: Its three inputs are the logits of a, b and c.

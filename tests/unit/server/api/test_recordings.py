@@ -29,7 +29,7 @@ from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
 from edgetrain.sdk.models.predictions import predict_in_batches
-from edgetrain.server.state.live_comparison import convert_inputs
+from edgetrain.server.live_comparison import NotComparable, convert_inputs
 from tests.helpers.api.bad_requests import sent
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.images import jpeg
@@ -237,6 +237,8 @@ def test_other_settings_are_a_change_of_interface(new, old, refuses, words):
 def test_stored_windows_serve_another_version_only_if_they_mean_the_same():
     stored, x = make_spec(WINDOWS), np.arange(40).reshape(2, 10, 2)
     assert (convert_inputs(make_spec(WINDOWS, channels=("b", "höhe"), hop=5), stored, x, ()) == x[..., ::-1]).all()
-    assert "at 20 Hz" in convert_inputs(make_spec(WINDOWS, rate=20), stored, x, ())
-    assert "(Höhe, c)" in convert_inputs(make_spec(WINDOWS, channels=("Höhe", "c")), stored, x, ())
+    with pytest.raises(NotComparable, match="at 20 Hz"):
+        convert_inputs(make_spec(WINDOWS, rate=20), stored, x, ())
+    with pytest.raises(NotComparable, match=r"\(Höhe, c\)"):
+        convert_inputs(make_spec(WINDOWS, channels=("Höhe", "c")), stored, x, ())
     assert convert_inputs(make_spec(SOUND, copies=2), make_spec(SOUND), x, ()) is x

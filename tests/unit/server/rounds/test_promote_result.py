@@ -19,11 +19,11 @@ from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.inputs.images.decoding import read_image, resize
 from edgetrain.models.runtime.detector import Detector
+from edgetrain.server import live_comparison
+from edgetrain.server.live_comparison import measure_live
 from edgetrain.server.rounds import promote_result as step
 from edgetrain.server.rounds.publish_model import publish_model
-from edgetrain.server.state import live_comparison
 from edgetrain.server.state.central.promotions import Promotions
-from edgetrain.server.state.live_comparison import measure_live
 from edgetrain.storage.base import find_record, read_record
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
@@ -88,7 +88,7 @@ def test_a_poor_detector_is_promoted_with_a_warning(published):
 )
 def test_only_a_version_that_is_no_worse_replaces_the_live_one(published, monkeypatch, old, live, why):
     make_live(published)
-    monkeypatch.setattr(live_comparison, "measure_live", scoring(old))
+    monkeypatch.setattr(live_comparison, "measure_version", scoring(old))
     decided, served = promote(published)
     assert (decided.is_promoted, served) == (live == 1, live)
     assert why in decided.why
@@ -105,7 +105,7 @@ def test_one_model_is_on_disk_at_a_time(published, monkeypatch):
     make_live(published)
     monkeypatch.setattr(live_comparison, "measure", measure)
     monkeypatch.setattr(
-        live_comparison, "measure_live", lambda _m, _l, new, *_: beside_live.extend(new.iterdir()) or "it differs"
+        live_comparison, "measure_version", lambda _m, _l, new, *_: beside_live.extend(new.iterdir()) or scoring(None)()
     )
     promote(published)
     names = {file.name for file in beside_live}
@@ -164,7 +164,7 @@ def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_p
     if is_compared:
         assert measured.metrics["ap50"] == pytest.approx(1)
         late = measure_live(federation.stores.models, live, tmp_path, new, x, y, DataIndex.without_data("detection"), 0)
-        assert "only 0 of 1 test examples in time" in late
+        assert "only 0 of 1 test examples in time" in late.obstacle
         moved = new.model_copy(update={"labels": ("Yeti", *new.labels)})
         y = np.array([[[label + 1, *box, 0], [0, *box, 0]]], np.float32)
         measured = measure_live(
@@ -172,7 +172,7 @@ def test_a_live_detector_is_measured_on_images_of_another_size(federation, tmp_p
         )
         assert measured.metrics["ap50"] == pytest.approx(0.5), "it finds the cat, and lacks the other class"
     else:
-        assert "the test set is stored as" in measured
+        assert "the test set is stored as" in measured.obstacle
 
 
 @pytest.mark.parametrize(

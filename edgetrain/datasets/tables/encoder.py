@@ -1,0 +1,203 @@
+"""Encode labelled tables as a task's examples, and check that each fits the task and the first table."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.client_parts import Examples
+from edgetrain.datasets.named_inputs import choose_columns
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.arrays.examples import expected_number, first_outside
+from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.inputs import EXACT, plain_inputs
+from edgetrain.inputs.tables.labels import skip_new_classes
+from edgetrain.inputs.tables.persons import Persons, person_keys
+from edgetrain.inputs.tables.table import Table
+from edgetrain.tasks.base import Task, columns_of
+
+
+class InputColumns(NamedTuple):
+    """The encoding of a table's inputs, and their positions if not all have a name of their own."""
+
+    columns: Columns
+    places: list[int] | None = None
+
+
+@dataclass(frozen=True)
+class EncodedTable:
+    """A table with its examples.
+
+    Attributes:
+        table: its rows that are examples, and the notes about it.
+        skipped: the number of rows of each class that the task lacks.
+        examples: None if no row is left.
+        client_place: the position of the column that names each row's client, if there is one.
+        persons: each row's person, if a column names them.
+    """
+
+    table: Table
+    skipped: Counter[str]
+    examples: Examples | None = None
+    client_place: int | None = None
+    persons: Persons | None = None
+
+
+class TableEncoder:
+    """Encodes all tables of an import alike.
+
+    The task's `columns` encode the inputs. Without them, the inputs are the first table's other columns of numbers.
+    """
+
+    def __init__(self, task: Task, tables: Tables, *, skips_new_classes: bool) -> None:
+        self._task = task
+        self._tables = tables
+        self._skips_new_classes = skips_new_classes and task.kind == "classification"
+        label_column = tables.options.label_column or None
+        if label_column is None and task.kind == "classification":
+            label_column = task.label_column
+        self.form = Form.create(task.name, task.kind, task.labels, label_column, columns_of(task))
+        self.reading = self.form.adapt_reading(tables.options.reading)
+
+    @cached_property
+    def _first(self) -> tuple[Table, list[int]] | None:
+        """The first table with examples, and the positions of its labels and weights."""
+        for _, read in self._tables.read(self.reading, Remarks()):
+            table, _, _, label_places = self.form.extract_labels(self._adapt(read, Counter()))
+            if len(table):
+                return table, label_places
+        return None
+
+    @property
+    def has_examples(self) -> bool:
+        """Whether any table has a row with a label."""
+        return self._first is not None
+
+    @cached_property
+    def is_weighted(self) -> bool:
+        """Whether the first table has a column of sample weights that is neither an input nor a label."""
+        if self._first is None or self._first[0].find(SAMPLE_WEIGHT) is None:
+            return False
+        inputs = self.form.columns.names if self.form.columns else ()
+        return SAMPLE_WEIGHT not in map(plain, (*self.form.learned, *inputs))
+
+    def choose_inputs(self, earlier_columns: Sequence[str]) -> InputColumns:
+        """Return the encoding of the inputs. `earlier_columns` are those of the task's last import, whose order is kept.
+
+        Raises:
+            DataFileInvalid: the task has no `columns`, and the tables have no examples or do not fit its input.
+        """
+        if self.form.columns is not None:
+            return InputColumns(self.form.columns)
+        if self._first is None:
+            raise DataFileInvalid(f"task {self._task.name}: the tables have no rows with labels: expected at least one")
+        table, label_places = self._first
+        client, ignored, kept = self._tables.places(table)
+        others = [place for place in range(len(table.names)) if place not in (*label_places, client, *ignored)]
+        places = plain_inputs(table, others, self._task.x.size, self._task.name, kept)
+        names = [table.names[place] for place in places]
+        if not all(names) or len(set(names)) < len(names):
+            return InputColumns(Columns(*map(Number, names)), places)
+        return InputColumns(choose_columns(self._task, table.where, names, earlier_columns))
+
+    def encode(self, table: Table, inputs: InputColumns | None) -> EncodedTable:
+        """Return a table's examples. `inputs` is None if no table has any.
+
+        Raises:
+            DataFileInvalid: a column is missing, or a value does not fit the task or the first table.
+        """
+        client_place = self._tables.places(table)[0]
+        if client_place is not None:
+            table = table.drop_rows(table.numbers(client_place).gaps, "Skipped rows without a client")
+        skipped = Counter[str]()
+        table, y, weights, label_places = self.form.extract_labels(self._adapt(table, skipped))
+        if inputs is None or not len(table):
+            return EncodedTable(table, skipped)
+        if self.is_weighted != (weights is not None):
+            raise DataFileInvalid(f"{table.where}: expected the column {SAMPLE_WEIGHT} in all tables, or in none")
+        origin = "the task" if self.form.columns else "the first table"
+        places = inputs.places or [table.place(name, f"the columns of {origin}") for name in inputs.columns.names]
+        x = self._encode_inputs(table, inputs.columns, places)
+        used = [*places, *label_places, client_place]
+        persons = None
+        if (person_column := self._tables.options.person_column) is not None:
+            persons = person_keys(table, person_column)
+            used.append(table.find(person_column))
+        note_unused(table, used)
+        return EncodedTable(table, skipped, (x, y, weights), client_place, persons)
+
+    def encode_further(self, table: Table, inputs: InputColumns) -> tuple[Array, Array]:
+        """Return the examples and labels of a table that belongs to no client, such as a test set."""
+        table, y, *_ = self.form.extract_labels(self._adapt(table, Counter()))
+        return inputs.columns.encode(table), y
+
+    def _adapt(self, table: Table, skipped: Counter[str]) -> Table:
+        """Fit a table that is older or newer than the task to it. Rows with new classes are counted in `skipped`."""
+        if self._skips_new_classes and (place := table.find(self.form.learned[0])) is not None:
+            table, counts = skip_new_classes(table, place, Classes(self.form.labels))
+            skipped.update(counts)
+        if self.form.columns is None:
+            return table
+        return self.form.columns.fill_added(table)
+
+    def _encode_inputs(self, table: Table, columns: Columns, places: list[int]) -> Array:
+        """Return the model's inputs from the columns at `places`, or raise `DataFileInvalid` if their values do not fit."""
+        x = columns.encode(table, places)
+        if self._first is not None:
+            _check_units(table, places, self._first[0])
+        if self.form.columns is None and (outside := first_outside(x, self._task.x_range)) is not None:
+            cell = table.cell(outside[0], places[outside[1]])
+            raise DataFileInvalid(f"{cell}: expected {expected_number(self._task.x_range)}")
+        _note_rounding(table, places)
+        self._check_clocks(table, places)
+        return x
+
+    def _check_clocks(self, table: Table, places: list[int]) -> None:
+        """Refuse a clock among the inputs. It is only noted if the task names it, or if the reader cannot change the task."""
+        kept = self._tables.places(table)[2]
+        for place in places:
+            name = table.names[place]
+            if place in kept or not is_clock(name, table.numbers(place).values, is_strict=True):
+                continue
+            if name and self.form.columns is None and self._tables.options.owner is None:
+                raise DataFileInvalid(
+                    f"{table.where}: {name} would be an input, but {IS_CLOCK}: expected {len(places)} columns besides it, or "
+                    f"--keep-column {name}"
+                )
+            table.notes.append(
+                (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)
+            )
+
+
+def _check_units(table: Table, places: list[int], first: Table) -> None:
+    """Refuse a column whose header has another unit than in the first table."""
+    if not table.units or not first.units:
+        return
+    for place in places:
+        unit = table.units[place]
+        expected = first.units[first.find(table.names[place]) or 0]
+        if unit and expected and plain(unit) != plain(expected):
+            raise DataFileInvalid(
+                f"{table.where}: {table.describe_column(place)} is in {unit}: expected {expected}, as in {first.where}"
+            )
+
+
+def _note_rounding(table: Table, places: list[int]) -> None:
+    """Add a note to the table for each column with whole numbers that float32 cannot hold."""
+    for place in places:
+        values = table.numbers(place).values
+        large = values[np.abs(values) > EXACT]
+        if (large % 1 == 0).all() and (large.astype(np.float32) != large).any():
+            note = f"Whole numbers of {table.describe_column(place)} above {EXACT:,} are rounded to float32"
+            table.notes.append((note, table.name))

@@ -1,0 +1,74 @@
+"""Notice a number such as -999 that some clients write for a missing value (ADR 75)."""
+
+from collections.abc import Mapping
+from statistics import median
+from typing import Final
+
+from edgetrain.common.text.figures import format_percent
+from edgetrain.common.text.names import listed
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.tables.client_numbers import GAP_CODES, ClientNumbers
+
+#: A value is an outlier if it lies this many interquartile ranges beyond the quartiles (Tukey's fence).
+OUTLIER_FENCE: Final = 2.0
+#: Zeros are common as real values. They are suspected only from this share of a client's rows.
+MIN_SHARE_OF_ZEROS: Final = 0.2
+
+
+def describe_gap_code(column: str, numbers: ClientNumbers) -> str | None:
+    """Return a sentence if some clients repeat a value that is unlikely as a measurement."""
+    for value, shares in numbers.suspect_values.items():
+        if _is_stuck(value, shares, numbers) or _is_gap_code(value, shares, numbers):
+            return _describe_value(column, value, shares)
+    return None
+
+
+def _is_stuck(value: float, shares: Mapping[str, float], numbers: ClientNumbers) -> bool:
+    """Return whether at most half of the clients have nothing but this value, while others measure the column."""
+    if 2 * len(shares) > numbers.clients or min(shares.values()) < 1:
+        return False
+    if value in GAP_CODES:
+        return numbers.continuous_clients >= len(shares)
+    return numbers.continuous_clients >= numbers.clients - len(shares)
+
+
+def _is_gap_code(value: float, shares: Mapping[str, float], numbers: ClientNumbers) -> bool:
+    """Return whether a value is a usual code for gaps, and an outlier. Zeros also have to be frequent at some clients."""
+    if value not in GAP_CODES or not numbers.quartiles:
+        return False
+    largest_share = max(shares.values())
+    is_frequent_at_few = 2 * len(shares) <= numbers.clients and largest_share >= MIN_SHARE_OF_ZEROS
+    if value == 0 and largest_share < 1 and not is_frequent_at_few:
+        return False
+    return _is_outlier(value, numbers)
+
+
+def _is_outlier(value: float, numbers: ClientNumbers) -> bool:
+    """Return whether a value is well separated from the other values of all clients."""
+    lowest = min(low for low, _ in numbers.ranges.values())
+    highest = max(high for _, high in numbers.ranges.values())
+    if value < -1 and lowest >= 0:
+        return True
+    distance = max(lowest - value, value - highest)
+    if not numbers.continuous_clients:  # the quartiles of flags and counts say little
+        return value != 0 and distance > OUTLIER_FENCE * max(highest - lowest, 1)
+    if value > 0 and distance <= highest / 4:  # an age of 99 is no code
+        return False
+    lower = median(one.lower for one in numbers.quartiles.values())
+    upper = median(one.upper for one in numbers.quartiles.values())
+    spread = upper - lower
+    return distance > spread / 2 and max(lower - value, value - upper) > OUTLIER_FENCE * spread
+
+
+def _describe_value(column: str, value: float, shares: Mapping[str, float]) -> str:
+    always = [client for client, share in shares.items() if share == 1]
+    partly = [f"{client} ({format_percent(share, decimals=None)})" for client, share in shares.items() if share < 1]
+    findings = []
+    if always:
+        findings.append(f"varies at other clients, but is always {value:g} at {listed(always)}")
+    if partly:
+        findings.append(f"is {value:g}, far from its other values, in rows of {listed(partly)}")
+    return (
+        f"The column {column} {', and '.join(findings)}: if that stands for a value that was not measured, "
+        f"empty these cells, or name it with {option('missing')} if it means that in every column"
+    )

@@ -1,0 +1,196 @@
+"""Measure a version on test examples that were stored or labelled for another one. Classes and columns are matched by name.
+
+Two `task.json` are involved: `model_spec` is that of the version that is measured, and `test_spec` that of the examples.
+"""
+
+import math
+import shutil
+import tempfile
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed
+from edgetrain.contracts import DataIndex, Manifest, TaskSpec
+from edgetrain.federated import weights
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.tables.columns import UNMARKED_GAPS
+from edgetrain.inputs.tables.matching import match_classes, match_inputs
+from edgetrain.models.evaluation.lacking_classes import describe_unanswered
+from edgetrain.models.runtime.frozen import Measured, measure
+from edgetrain.storage.base import ObjectStore, read_verified
+
+
+class NotComparable(Exception):
+    """A version cannot be measured on these examples. The message is the reason, worded to follow "because"."""
+
+
+@dataclass(frozen=True)
+class LiveResult:
+    """The `metrics` of the live version on a new version's test set, with their `caveats`; or the `obstacle` to measuring it.
+
+    All are empty if no version is live.
+    """
+
+    metrics: dict[str, float] = field(default_factory=dict)
+    caveats: tuple[str, ...] = ()
+    obstacle: str | None = None
+
+
+@contextmanager
+def fetch_files(models: ObjectStore, version: Manifest, names: Iterable[str]) -> Iterator[Path]:
+    """Fetch those of the named files that a version has into a temporary folder, and check their SHA-256."""
+    wanted = set(names)
+    with tempfile.TemporaryDirectory() as name:
+        for entry in version.files:
+            if entry.name in wanted:
+                Path(name, entry.name).write_bytes(read_verified(models, entry.key, entry.sha256))
+        yield Path(name)
+
+
+def measure_by_names(
+    measure_with: Callable[[Mapping[str, int | None] | None], Measured],
+    version: int | None,
+    model_spec: TaskSpec,
+    test_spec: TaskSpec,
+) -> Measured:
+    """Measure a model by the labels and metrics of the examples, which may have other classes.
+
+    `measure_with` gets each of the model's classes with its position among those of the examples, or None if both have the same.
+
+    Raises:
+        NotComparable: the model's answers cannot be matched with these labels.
+    """
+    if model_spec.kind != test_spec.kind or model_spec.steps != test_spec.steps:
+        raise NotComparable("it answers in another form")
+    classes = match_classes(model_spec, test_spec)
+    if classes.is_same:
+        return measure_with(None)
+    if test_spec.kind == "regression" and classes.added:
+        raise NotComparable(f"it does not predict {listed(classes.added)}")
+    if test_spec.kind != "detection" and test_spec.own_metrics and test_spec.metrics[0] in test_spec.own_metrics:
+        raise NotComparable(f"the task's own metric {test_spec.metrics[0]} is defined for other classes")
+    measured = measure_with(dict(zip(model_spec.labels, classes.places, strict=True)))
+    return replace(measured, caveats=describe_unanswered(version, classes.added))
+
+
+def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_notes: Sequence[str]) -> Array:
+    """Return stored examples exactly as the model would have encoded their raw input.
+
+    Raises:
+        NotComparable: the stored examples lack the information for that.
+    """
+    model_encoding = find_encoding_settings(model_spec)
+    test_encoding = find_encoding_settings(test_spec)
+    if model_encoding != test_encoding:
+        if model_encoding.kind == test_encoding.kind:
+            converted = model_encoding.convert_examples(test_encoding, x)
+            if converted is not None:
+                return converted
+        raise NotComparable(
+            f"it takes {model_encoding.describe()}, and the test set is stored as {test_encoding.describe()}"
+        )
+    columns = match_inputs(model_spec, test_spec)
+    if columns is None:
+        if model_spec.x == test_spec.x:
+            return x
+        raise NotComparable(
+            f"it takes inputs of {_format_shape(model_spec)}, and the test set is stored as {_format_shape(test_spec)}"
+        )
+    has_unmarked_gaps = any(UNMARKED_GAPS in note for note in import_notes)
+    for doubt in columns.inexact:
+        applies = has_unmarked_gaps or not doubt.needs_unmarked_gaps
+        if applies and doubt.find_rows(x).any():
+            raise NotComparable(f"the stored test set lacks some of its input ({doubt.reason})")
+    return columns.encode_for_old(x).reshape(len(x), *model_spec.x.shape)
+
+
+def _format_shape(spec: TaskSpec) -> str:
+    return " x ".join(map(str, spec.x.shape))
+
+
+def measure_version(
+    models: ObjectStore,
+    version: Manifest,
+    program_folder: Path,
+    test_spec: TaskSpec,
+    x: Array,
+    y: Array,
+    index: DataIndex,
+    deadline: float = math.inf,
+    *,
+    may_scale: bool = True,
+) -> Measured:
+    """Measure a published version on `x` and `y`, the test set of `index`.
+
+    `program_folder` has the training program of `test_spec`, which computes a task's own metrics and its padding masks.
+    With `may_scale`, a detector scales larger images down, as it does for requests. Smaller ones would put it at a disadvantage.
+
+    Raises:
+        NotComparable: the version does not fit the examples, or is not done at `deadline`, a time of `time.monotonic`.
+    """
+    if not {keys.MODEL_FILE, keys.SPEC_FILE} <= {entry.name for entry in version.files}:
+        raise NotComparable(f"it has no {keys.MODEL_FILE} that Edgetrain has trained")
+    with fetch_files(models, version, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)) as folder:
+        model_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
+        if not is_scaled:
+            x = convert_inputs(model_spec, test_spec, x, index.notes)
+        if test_spec.masked and model_spec.x != test_spec.x:
+            raise NotComparable("its padding is in other inputs")
+        if test_spec.own_metrics or test_spec.masked:
+            shutil.copy(program_folder / keys.PROGRAM_FILE, folder)
+
+        def measure_with(classes: Mapping[str, int | None] | None) -> Measured:
+            return measure(folder, test_spec, x, y, index.test_row_clients, classes, index.test_row_owners, deadline)
+
+        try:
+            measured = measure_by_names(measure_with, version.version, model_spec, test_spec)
+        except TimeoutError as error:
+            raise NotComparable(f"{error} (`edgetrain evaluate --data` has no time limit)") from error
+    if not is_scaled:
+        return measured
+    caveat = f"Version {version.version} got scaled copies of the stored images; `edgetrain evaluate --data` uses the originals."
+    return replace(measured, caveats=(*measured.caveats, caveat))
+
+
+def measure_live(
+    models: ObjectStore,
+    live: Manifest | None,
+    program_folder: Path,
+    test_spec: TaskSpec,
+    x: Array,
+    y: Array,
+    index: DataIndex,
+    deadline: float = math.inf,
+) -> LiveResult:
+    """Measure the live version for a decision on its successor, which is also made if that fails. See `measure_version`."""
+    if live is None:
+        return LiveResult()
+    try:
+        measured = measure_version(models, live, program_folder, test_spec, x, y, index, deadline)
+    except NotComparable as reason:
+        return LiveResult(obstacle=str(reason))
+    return LiveResult(measured.metrics, measured.caveats)
+
+
+def measure_both(
+    models: ObjectStore,
+    new: Manifest,
+    live: Manifest | None,
+    test_set: bytes,
+    index: DataIndex,
+    deadline: float = math.inf,
+) -> tuple[dict[str, float], LiveResult]:
+    """Return the metrics of a new version on the file of its test set, and the live version's result on the same examples."""
+    with fetch_files(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
+        test_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        examples = weights.decode_as_views(test_set)
+        x = examples["x"]
+        y = examples[test_spec.y[0].name]
+        metrics = measure(folder, test_spec, x, y).metrics
+        (folder / keys.MODEL_FILE).unlink(missing_ok=True)  # so only one model is on disk at a time
+        return metrics, measure_live(models, live, folder, test_spec, x, y, index, deadline)
