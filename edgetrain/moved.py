@@ -2,9 +2,10 @@
 
 import sys
 from collections.abc import Mapping, Sequence
+from functools import partial
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec
 from types import CodeType, ModuleType
 from typing import Final
@@ -154,6 +155,36 @@ DISSOLVED: Final = frozenset(
 )
 #: Public names that have stayed. Their rows in `MOVED` cover only the modules below them.
 STAYED: Final = frozenset({"edgetrain.cdk", "edgetrain.tables"})
+#: A module that was split -> the modules that have its other names now. They can still be imported from the first.
+SPLIT: Final = {
+    "edgetrain.cli.commands.device": (
+        "edgetrain.cli.device_options",
+        "edgetrain.cli.display.contributions",
+        "edgetrain.cli.commands.device_run",
+    ),
+    "edgetrain.contracts.quality": (
+        "edgetrain.contracts.results",
+        "edgetrain.contracts.verdicts",
+        "edgetrain.contracts.assessment",
+    ),
+    "edgetrain.contracts.records": (
+        "edgetrain.contracts.rounds",
+        "edgetrain.contracts.round_metrics",
+        "edgetrain.contracts.versions",
+    ),
+    "edgetrain.contracts.run_input": ("edgetrain.contracts.strategies",),
+    "edgetrain.contracts.tasks": ("edgetrain.contracts.training_settings", "edgetrain.contracts.datasets"),
+    "edgetrain.keys": ("edgetrain.ids", "edgetrain.common.row_keys"),
+    "edgetrain.server.validation.combinations": (
+        "edgetrain.server.validation.features",
+        "edgetrain.server.validation.conflicts",
+    ),
+    "edgetrain.server.validation.run": (
+        "edgetrain.server.validation.context",
+        "edgetrain.server.validation.plan",
+        "edgetrain.server.validation.data_needs",
+    ),
+}
 
 
 def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:
@@ -169,6 +200,23 @@ def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None
     return find_current_name(current, moved) or current
 
 
+def _find_split_name(module: str, name: str) -> object:
+    """Return a name that a module of `SPLIT` lacks from the module that has it now, or raise `AttributeError`."""
+    if not name.startswith("_"):
+        for part in map(import_module, SPLIT[module]):
+            if hasattr(part, name):
+                return getattr(part, name)
+    raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+
+class _SplitLoader(SourceFileLoader):
+    """Loads a module of `SPLIT` with a fallback for its earlier names. Type checkers do not see it, so our code cannot use them."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        vars(module)["__getattr__"] = partial(_find_split_name, module.__name__)
+
+
 class _MovedModules(MetaPathFinder, Loader):
     """Imports a module by its earlier name."""
 
@@ -176,8 +224,13 @@ class _MovedModules(MetaPathFinder, Loader):
         self._moved = moved
 
     def find_spec(
-        self, fullname: str, _path: Sequence[str] | None = None, _target: ModuleType | None = None, /
+        self, fullname: str, path: Sequence[str] | None = None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
+        if fullname in SPLIT:
+            spec = PathFinder.find_spec(fullname, path)
+            if spec is not None and isinstance(spec.loader, SourceFileLoader):
+                spec.loader = _SplitLoader(fullname, spec.loader.path)
+            return spec
         if fullname in DISSOLVED:
             return ModuleSpec(fullname, self, is_package=True)
         current = find_current_name(fullname, self._moved)

@@ -9,7 +9,8 @@ from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.key_patterns import (
     ANNOTATIONS,
@@ -83,8 +84,8 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             runs=Objects(reads=(TRAINING,), writes=(TRAINING,)),
             state_table=(
-                Rows(actions=("GetItem",), partitions=(keys.DYNAMO_PRIVACY, keys.DYNAMO_ROLLOUTS)),
-                Rows(actions=("Query",), partitions=(keys.dynamo_feedback("*"),)),
+                Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_PRIVACY, row_keys.DYNAMO_ROLLOUTS)),
+                Rows(actions=("Query",), partitions=(row_keys.dynamo_feedback("*"),)),
             ),
         ),
         memory_mb=LARGE_MB,

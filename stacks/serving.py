@@ -17,11 +17,12 @@ from typing import Any, Final
 
 from aws_cdk import App
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.deployment.constructs.container_image import IMAGE_URI
 from edgetrain.deployment.constructs.served_endpoint import DEFAULT_MEMORY_MB, Capacity
 from edgetrain.errors import UsageError
+from edgetrain.ids import ID_PATTERN
 from stacks.settings import read_matching_setting
 
 #: The first has a model from the beginning; the other's endpoint waits until a model is trained.
@@ -77,7 +78,7 @@ def read_serving_settings(app: App) -> Serving:
 def _parse_tasks(text: str) -> tuple[str, ...]:
     """Split the setting `serve` at commas into task names, without duplicates. Raise `UsageError` if there is none or one is invalid."""
     named = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
-    if not named or not all(re.fullmatch(keys.ID_PATTERN, task) for task in named):
+    if not named or not all(re.fullmatch(ID_PATTERN, task) for task in named):
         raise UsageError(f"serve is {text!r}: expected the names of one or more tasks, comma separated")
     return named
 

@@ -4,7 +4,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from edgetrain.server.validation.combinations import CONFLICTS
+from edgetrain.server.validation.conflicts import CONFLICTS
 from edgetrain.server.validation.unused import UNUSED
 from tools import pages
 

@@ -12,9 +12,9 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import TaskSpec
-from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.quality import Findings, Quality
+from edgetrain.contracts.results import ModelResults
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.centres import MIN_SCORE
@@ -57,7 +57,7 @@ class FitResult:
     min_score: float = MIN_SCORE
     licences: Mapping[str, bytes] = field(default_factory=dict)
     doubt_score: float | None = None
-    quality: Quality | Assessment | None = None
+    quality: ModelResults | None = None
     #: What was carried over from a base version, for the user.
     carried: tuple[str, ...] = ()
     reference: Reference | None = None
@@ -235,7 +235,7 @@ def _evaluate_trained_model(
         log(f"score threshold {min_score:g}")
     metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
     licences = licence_files(learner.model)
-    quality: Quality | Assessment
+    quality: ModelResults
     if is_detector:
         quality = _measure_detector_quality(learner, data, train, min_score, is_chosen=doubt_score is not None)
     else:

@@ -7,9 +7,9 @@ from typing import Annotated, Any
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
-from edgetrain.contracts.tasks import CentralOptimizer
+from edgetrain.contracts.training_settings import CentralOptimizer
 from edgetrain.errors import TrainingJobInvalid
-from edgetrain.keys import ID_PATTERN
+from edgetrain.ids import ID_PATTERN
 
 
 def _unquote(value: Any) -> Any:

@@ -20,7 +20,7 @@ from edgetrain.common.text.printable import shortened
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import TaskSpec, TrainedModel
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.quality import Quality, add_caveats
+from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
 from edgetrain.federated import weights
@@ -45,7 +45,7 @@ class CentralResult:
     metrics: dict[str, float]
     folder: Path
     seconds: float
-    quality: Quality | Assessment | None = None
+    quality: ModelResults | None = None
 
 
 def train_locally(

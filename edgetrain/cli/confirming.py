@@ -9,7 +9,7 @@ from edgetrain.cli import console
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.contracts.quality import Comparison, InterfaceChange
+    from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 
 WorseOption = Annotated[
     bool, typer.Option("--yes", help="Do not ask before replacing a better version, or one with another interface.")

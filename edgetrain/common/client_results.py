@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from edgetrain.contracts.assessment import MAX_LISTED_CLIENTS, ClientResult, ClientResults
 from edgetrain.contracts.metrics import metric_of
-from edgetrain.contracts.records import ClientEvaluation
+from edgetrain.contracts.round_metrics import ClientEvaluation
 
 if TYPE_CHECKING:  # functions that only read results start without NumPy
     from edgetrain.common.array_types import Array

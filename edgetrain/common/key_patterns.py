@@ -3,6 +3,7 @@
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 
 # RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
 RUN_FILES: Final = "runs/*"
@@ -56,10 +57,10 @@ VERSION_ROWS: Final = "MODEL#*"
 OPEN_ROUNDS: Final = "OPEN#*"
 TICKETS: Final = "TICKETS#*"
 CHECK_INS: Final = "CHECK-INS#*"
-SITE_WORK: Final = keys.dynamo_site_work("*")
-WATCHES: Final = keys.dynamo_watches("*", "*")
-DRIFT: Final = keys.dynamo_drift("*", "*")
-EVALUATIONS: Final = keys.dynamo_evaluations("*", "*")
+SITE_WORK: Final = row_keys.dynamo_site_work("*")
+WATCHES: Final = row_keys.dynamo_watches("*", "*")
+DRIFT: Final = row_keys.dynamo_drift("*", "*")
+EVALUATIONS: Final = row_keys.dynamo_evaluations("*", "*")
 # ModelsBucket.
 PROGRAMS: Final = "programs/*"
 MODELS: Final = "models/*"

@@ -9,7 +9,7 @@ from edgetrain.common.phases import on_standard_error
 from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
-    from edgetrain.contracts.quality import Verdict
+    from edgetrain.contracts.verdicts import Verdict
 
 #: Takes the number of things that are done, and their total.
 Counter = Callable[[int, int], None]

@@ -1,12 +1,14 @@
 """The record of how a model that is no detector answers its test examples (docs/runs.md#how-good-a-model-is)."""
 
-from typing import Annotated, Final, Literal, Self
+from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 
+#: The key in a manifest's lineage that holds an `Assessment`. Devices of earlier releases would refuse a field of the manifest.
+ASSESSMENT: Final = "assessment"
 #: Who holds the test examples.
 TestedBy = Literal["cloud", "devices", "sites", "files"]
 #: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage, which every device downloads.
@@ -137,6 +139,18 @@ class Assessment(Contract):
         exclude_if=lambda plotted: not plotted,
         description="For the first three `numbers`. In the API, only administrators get them.",
     )
+
+    def list_tested_classes(self) -> set[str]:
+        """Return the classes that have test examples."""
+        return {name for name, counts in self.classes.items() if counts.examples}
+
+    def with_client_results(self, by_client: ClientResults | None) -> Self:
+        """Return a copy with these results by client, unless it has some."""
+        return self.model_copy(update={"by_client": self.by_client or by_client})
+
+    def to_lineage(self) -> dict[str, Any]:
+        """Return the entry of a version's lineage."""
+        return {ASSESSMENT: self.shortened().model_dump(mode="json", exclude_defaults=True)}
 
     def shortened(self) -> Self:
         """Return what a version's lineage has."""

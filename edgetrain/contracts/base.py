@@ -6,8 +6,10 @@ from typing import Annotated, Any, Final, Literal
 from pydantic import BaseModel, ConfigDict, Field, PlainSerializer, PlainValidator
 
 from edgetrain import limits
-from edgetrain.keys import ID_PATTERN
+from edgetrain.ids import ID_PATTERN
 
+#: Context of a validation: the input belongs to a new run. Stored runs may have values that are no longer valid for new ones.
+NEW_INPUT: Final = {"input": "new"}
 Sha256 = Annotated[str, Field(pattern=r"^[0-9a-f]{64}$")]
 Identifier = Annotated[str, Field(pattern=ID_PATTERN)]
 RoundNumber = Annotated[int, Field(ge=1, le=limits.MAX_ROUNDS)]

@@ -5,12 +5,14 @@ from typing import Annotated, Any, Final, Literal
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.base import Contract, Identifier, Sha256, VersionOrLive, optional
-from edgetrain.contracts.quality import InterfaceChange, Quality, SeenPicture, ShownPart
-from edgetrain.contracts.records import GoldenTest
+from edgetrain.contracts.quality import SeenPicture
+from edgetrain.contracts.results import ModelResults, ShownPart
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
-from edgetrain.contracts.tasks import Carried, CentralOptimizer, TrainingDefaults
+from edgetrain.contracts.tasks import Carried
+from edgetrain.contracts.training_settings import CentralOptimizer, TrainingDefaults
+from edgetrain.contracts.verdicts import InterfaceChange
+from edgetrain.contracts.versions import GoldenTest
 
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of CreateTrainingJob).
 JOB_METRICS: Final = {
@@ -66,7 +68,7 @@ class TrainedModel(Contract):
     #: Only jobs of earlier releases wrote it.
     golden: Annotated[GoldenTest | None, SINGLE_EXAMPLES] = None
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
-    quality: Quality | Assessment | None = optional()
+    quality: ModelResults | None = optional()
 
 
 class TrainingInput(Contract):
@@ -191,7 +193,7 @@ class ScoredModel(Contract):
     #: A detector's worst images; earlier releases kept the first ones of the test set.
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()
     images_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
-    quality: Quality | Assessment | None = optional()
+    quality: ModelResults | None = optional()
 
 
 class RegisteredModel(Contract):

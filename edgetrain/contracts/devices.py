@@ -7,7 +7,7 @@ from pydantic import Field, field_validator
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.drift import CountsPart, DriftState
-from edgetrain.contracts.quality import Comparison
+from edgetrain.contracts.verdicts import Comparison
 
 Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]

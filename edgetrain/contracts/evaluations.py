@@ -6,8 +6,9 @@ from pydantic import Field
 
 from edgetrain.contracts.assessment import ClassCounts, TestedBy
 from edgetrain.contracts.base import Document, optional
-from edgetrain.contracts.quality import BoxCounts, Comparison, Verdict
-from edgetrain.contracts.records import ClientEvaluation
+from edgetrain.contracts.quality import BoxCounts
+from edgetrain.contracts.round_metrics import ClientEvaluation
+from edgetrain.contracts.verdicts import Comparison, Verdict
 
 #: A run without rounds is measured as after this round. Sites, devices and the mask keeper know no round 0.
 EVALUATION_ROUND: Final = 1

@@ -5,7 +5,7 @@ from typing import Any, Final, Literal
 from pydantic import Field, field_validator
 
 from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
-from edgetrain.contracts.records import ClientBatch
+from edgetrain.contracts.rounds import ClientBatch
 
 
 class StartRunRequest(Contract):

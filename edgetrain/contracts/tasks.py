@@ -1,25 +1,19 @@
-"""Tasks, their training programs, and the data that clients train on."""
+"""A task's training program: its `task.json`, and the pointer to its current build."""
 
-from collections.abc import Mapping, Sequence
-from typing import Annotated, Any, Final, Literal, Self, TypeVar
+from typing import Annotated, Any, Final, Literal, Self
 
-from pydantic import AfterValidator, BaseModel, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
+from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
 from edgetrain import keys, limits
-from edgetrain.contracts.assessment import Caveats
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
-from edgetrain.contracts.client_sides import AUXILIARY, ONLY, ClientHalf, GroupShape
+from edgetrain.contracts.client_sides import AUXILIARY, ONLY
 from edgetrain.contracts.columns import count_buckets
 from edgetrain.contracts.learners import SUMS, LearnerSpec
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, find_metric
 from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
-from edgetrain.contracts.privacy.examples import SMALLEST, ExamplePrivacy
 from edgetrain.contracts.privacy.uses import TaskOrigin
-from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
 from edgetrain.contracts.trainers import TrainerSpec, settings_read
-from edgetrain.contracts.tunable import OwnValues
-
-Settings = TypeVar("Settings", bound=BaseModel)
+from edgetrain.contracts.training_settings import ClientSettings, RunDefaults, TrainingDefaults
 
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
 #: or objects in an image.
@@ -38,17 +32,6 @@ def _known(metric: str) -> str:
 #: Metrics of a model in addition to its loss (`edgetrain.contracts.metrics`).
 MetricName = Annotated[str, AfterValidator(_known)]
 
-#: The optimiser of a central training (`training_jobs.optimizer`).
-CentralOptimizer = Literal["adam", "muon"]
-#: The optimiser of a client. It starts anew in each round, except for `shared_moments`.
-OptimizerName = Literal["sgd", "adam", "adamw", "rmsprop"]
-#: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`, which is the paper's.
-OPTIMIZERS: Final[dict[OptimizerName, dict[str, float]]] = {
-    "sgd": {"momentum": 0.0, "nesterov": False, "weight_decay": 0.0},
-    "adam": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-8, "weight_decay": 0.0},
-    "adamw": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-7, "weight_decay": 0.004},
-    "rmsprop": {"beta_2": 0.9, "momentum": 0.0, "optimizer_epsilon": 1e-7, "weight_decay": 0.0},
-}
 #: Name of the weights of examples, in stored data and as a program's argument.
 SAMPLE_WEIGHT: Final = "sample_weight"
 #: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`), and the labels' column.
@@ -69,14 +52,6 @@ AVERAGE_BOXES: Final = "average_boxes"
 STOWED_FEDSGD: Final = "edgetrain_fedsgd"
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
-#: In place of a data set's id, if the operator has no data.
-AT_SITES: Final = "at-sites"
-#: The group of auxiliary tensors with Adam's second moments (`edgetrain.federated.strategies.shared_moments`), and their prefix.
-ADAM: Final = "adam"
-MOMENTS: Final = ADAM + AUXILIARY
-
-#: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.models.runtime.norm_statistics`).
-NormStatistics = Literal["average", "local"]
 
 
 Carried = Annotated[
@@ -102,234 +77,6 @@ class TensorSpec(Contract):
         for extent in self.shape:
             total *= extent
         return total
-
-
-class Schedule(Contract):
-    """A change of the learning rate from round to round (equations: `edgetrain.federated.schedules`)."""
-
-    name: Literal["constant", "cosine", "exponential", "step"]
-    final: float | None = Field(default=None, ge=0, le=1)
-    gamma: float | None = Field(default=None, gt=0, le=1)
-    every: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS)
-    warm_up: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS, exclude_if=lambda rounds: rounds is None)
-
-    @model_validator(mode="after")
-    def _fits_its_name(self) -> Self:
-        for field, names in SCHEDULE_FIELDS.items():
-            given = getattr(self, field) is not None
-            if given and self.name not in names:
-                raise ValueError(f"{field} is for {' and '.join(names)}, not for {self.name}")
-            if not given and self.name in names:
-                raise ValueError(f"{self.name} needs {field}")
-        return self
-
-
-#: Field of a schedule -> the kinds of schedule that need it. The others refuse it.
-SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step"), "every": ("step",)}
-
-
-class OptimizerSettings(Contract):
-    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`). Without a value, the optimiser's default applies."""
-
-    momentum: float | None = optional("For sgd and rmsprop.", ge=0, lt=1)
-    nesterov: bool | None = optional("For sgd with momentum.")
-    weight_decay: float | None = optional(
-        "Each step shrinks the weights by this times the learning rate.", ge=0, le=100
-    )
-    beta_1: float | None = optional("For adam and adamw: decay of the first moment.", ge=0, lt=1)
-    beta_2: float | None = optional(
-        "For adam, adamw and rmsprop (Keras's rho): decay of the second moment.", ge=0, lt=1
-    )
-    optimizer_epsilon: float | None = optional("For adam, adamw and rmsprop: Keras's epsilon.", gt=0)
-
-
-class ClientSettings(OptimizerSettings):
-    """Training settings of a client (`edgetrain.models.runtime.training_program`, `edgetrain.models.runtime.steps`).
-
-    A client trains for `epochs` epochs, for `steps` steps, or with `full_batch` for one step on all its data (FedSGD).
-    """
-
-    epochs: int = Field(default=1, ge=1, le=1000, description="Ignored with `steps` or `full_batch`.")
-    steps: int | None = Field(default=None, ge=1, le=limits.MAX_CLIENT_STEPS)
-    batch_size: int = Field(default=20, ge=1, le=65_536, description="Ignored with `full_batch`.")
-    full_batch: bool = False
-    shuffle: bool = Field(default=True, description="Whether each epoch reads the examples in a new random order.")
-    optimizer: OptimizerName = "sgd"
-    learning_rate: float = Field(default=0.1, gt=0, le=100)
-    schedule: Schedule | None = None
-    proximal_mu: float = Field(default=0.0, ge=0, le=100, description="FedProx.")
-    clip_norm: float | None = Field(
-        default=None, gt=0, le=1e9, description="Maximum norm of a step's gradient over all tensors."
-    )
-    mirror: bool = Field(
-        default=False,
-        exclude_if=lambda wanted: not wanted,
-        description="For detectors: flip half of the images horizontally.",
-    )
-    views: bool = Field(
-        default=False,
-        exclude_if=lambda wanted: not wanted,
-        description="For detectors: train on a new random view of each image in each epoch.",
-    )
-    shared_moments: bool = Field(
-        default=False,
-        exclude_if=lambda wanted: not wanted,
-        description="Adam's second moments are auxiliary tensors of the global model and of an update.",
-    )
-    example_privacy: ExamplePrivacy | None = optional(
-        "Train by DP-SGD for `steps` steps, and send no loss (docs/privacy.md). `batch_size` and `shuffle` are ignored."
-    )
-    strategy: ClientHalf | None = optional(
-        "The client side of the run's strategy. A task cannot set it (docs/strategies.md)."
-    )
-    tunable: OwnValues | None = optional("Values of the settings that a trainer declares (docs/own_trainer.md).")
-
-    @property
-    def further(self) -> Mapping[str, GroupShape]:
-        """Return the groups of auxiliary tensors that the global model and an update have."""
-        if self.shared_moments:
-            return {ADAM: "weights"}
-        return {} if self.strategy is None else self.strategy.further
-
-    @property
-    def has_state(self) -> bool:
-        """Return whether clients keep state between rounds."""
-        return self.strategy is not None and self.strategy.has_state
-
-    @property
-    def is_personal(self) -> bool:
-        """Return whether each client has a model of its own."""
-        return self.strategy is not None and self.strategy.is_personal
-
-    @model_validator(mode="after")
-    def _has_its_steps(self) -> Self:
-        if self.without_steps is not None:
-            raise ValueError(self.without_steps)
-        return self
-
-    @property
-    def without_steps(self) -> str | None:
-        """Return a sentence if the settings have `example_privacy`, but do not determine its privacy loss."""
-        if self.example_privacy is None or (self.steps is not None and not self.full_batch):
-            return None
-        return "example_privacy is set: expected a number of steps, and no full_batch"
-
-    def changed(self, given: Mapping[str, Any]) -> Self:
-        """Return the settings with these values. Earlier settings that contradict them, or are for another optimiser, are removed."""
-        own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
-        removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())
-        if given.get("momentum") == 0:
-            removed["nesterov"] = None
-        if "epochs" in given:
-            removed["steps"] = None
-        if given.keys() & {"epochs", "steps", "batch_size"}:
-            removed["full_batch"] = False
-        own_values = {"tunable": {**(self.tunable or {}), **given["tunable"]} or None} if "tunable" in given else {}
-        return self.model_copy(update={**removed, **given, **own_values})
-
-    @property
-    def of_optimizer(self) -> dict[str, float]:
-        """Return the settings of the optimiser, with its defaults."""
-        defaults = OPTIMIZERS[self.optimizer]
-        return {
-            name: default if getattr(self, name) is None else getattr(self, name) for name, default in defaults.items()
-        }
-
-    @property
-    def unusable(self) -> str | None:
-        """Return a sentence about a setting that the optimiser would ignore, or None."""
-        for name in OptimizerSettings.model_fields:
-            if getattr(self, name) is not None and name not in OPTIMIZERS[self.optimizer]:
-                owners = " or ".join(optimizer for optimizer, own in OPTIMIZERS.items() if name in own)
-                return f"{name} is set, and the optimizer is {self.optimizer}: expected the optimizer {owners}"
-        return "nesterov is true: expected a momentum, too" if self.nesterov and not self.momentum else None
-
-
-class FedSgd(Contract):
-    """Defaults for clients that differ: each takes one step on all its examples, and the server applies Muon to their mean."""
-
-    rounds: int = Field(default=100, ge=1, le=limits.MAX_ROUNDS)
-    clients_per_round: int = Field(default=100, ge=1, le=limits.MAX_COHORT)
-    server_learning_rate: float = Field(default=0.1, gt=0, le=10)
-    weight_decay: float = Field(
-        default=0.0, ge=0, le=100, description="This times the weights is added to the gradient."
-    )
-    label_deviation: float | None = optional(
-        "For a squared error: the labels' standard deviation, by which gradients are scaled.", gt=0
-    )
-
-    def make_client_settings(self) -> dict[str, Any]:
-        """Return settings with which an update is -0.04 (g + weight_decay w), for the gradient g on labels with a deviation of 1.
-
-        Adam's first step is g / (|g| + epsilon / sqrt(1 - beta_2)), here g / (|g| + 100). That is nearly linear, so the clients' mean is
-        the gradient of all examples. Unlike with SGD, the labels' unit stays out of the weight decay, and outliers cannot exceed a bound.
-        """
-        unit = 1 if self.label_deviation is None else 2 * self.label_deviation**2
-        return {
-            "full_batch": True,
-            "optimizer": "adamw",
-            "learning_rate": 4.0,
-            "beta_2": 0.99,
-            "optimizer_epsilon": float(f"{10 * unit:.3g}"),
-            "weight_decay": float(f"{self.weight_decay / 100:.6g}"),
-            "schedule": Schedule(name="constant"),
-        }
-
-
-class RunDefaults(Contract):
-    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`, or FedAvgM with at most this `momentum`."""
-
-    rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
-    momentum: float | None = Field(default=None, ge=0, lt=1)
-    strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
-    sampling_rate: float | None = optional("For runs with `example_privacy`.", ge=SMALLEST, le=1)
-    clients_per_round: int | None = optional("Fewer if the data have fewer.", ge=1, le=limits.MAX_COHORT)
-    max_device_examples: int | None = optional(ge=1, le=limits.DEFAULT_MAX_EXAMPLES)
-    fedsgd: FedSgd | None = optional("Replaces the other defaults, unless a setting of the run conflicts with it.")
-
-    @model_validator(mode="after")
-    def _has_one_strategy(self) -> Self:
-        if self.momentum is not None and self.strategy is not None:
-            raise ValueError(f"momentum is for fedavgm: expected none beside the strategy {self.strategy}")
-        return self
-
-    def for_cohorts(self, sizes: Sequence[int], per_round: int) -> Self:
-        """Return the defaults for rounds with `per_round` of the clients that have these numbers of examples.
-
-        Momentum m makes steps 1 / (1 - m) times as long. That is safe only as far as the mean of k clients has less noise than a single
-        client, by a factor of sqrt(k). Unequal clients count as fewer: k is Kish's effective sample size.
-        """
-        if self.momentum is None:
-            return self
-        counted = max(1.0, per_round * sum(sizes) ** 2 / (len(sizes) * sum(size * size for size in sizes)))
-        return self.model_copy(update={"momentum": min(self.momentum, round(1 - counted**-0.5, 2))})
-
-
-class TrainingDefaults(Contract):
-    """A task's own defaults for these fields of a central training's input.
-
-    With `examples_seen`, a training has as many epochs as it needs to see that many examples, and `epochs` is the most.
-    """
-
-    epochs: int = Field(ge=1, le=10_000)
-    batch_size: int = Field(ge=1, le=65_536)
-    learning_rate: float = Field(gt=0, le=10)
-    patience: int = Field(ge=0, le=10_000)
-    mirror: bool = False
-    views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
-    optimizer: CentralOptimizer | None = Field(default=None, exclude_if=lambda name: name is None)
-    examples_seen: int | None = Field(default=None, ge=1, exclude_if=lambda count: count is None)
-
-    def for_examples(self, count: int) -> Self:
-        """Return the defaults for `count` training examples, with a fixed number of epochs."""
-        if self.examples_seen is None:
-            return self
-        epochs = min(self.epochs, max(limits.MIN_EPOCHS, round(self.examples_seen / count)))
-        return self.model_copy(update={"epochs": epochs, "examples_seen": None})
-
-    def fill(self, settings: Settings) -> Settings:
-        """Return a training's input or hyperparameters with these values in the fields that were not given."""
-        return settings.model_copy(update=self.model_dump(exclude={"examples_seen", *settings.model_fields_set}))
 
 
 class FrozenWeight(Contract):
@@ -620,133 +367,3 @@ class ProgramPointer(Contract):
     previous: "ProgramPointer | None" = None
     origin: TaskOrigin | None = optional()
     frozen_cost: FrozenCost | None = optional("Only for heavy frozen layers.")
-
-
-class ClientData(Contract):
-    """One client's examples in DataBucket."""
-
-    client: Identifier
-    key: str
-    num_examples: int = Field(ge=1)
-    sha256: Sha256
-    #: If not, `num_examples` is 1, and only the trainer's results have their number (`TrainerSpec.counts`).
-    is_counted: bool = Field(default=True, exclude_if=lambda is_counted: is_counted)
-
-    def may_have(self, examples: int) -> bool:
-        """Return whether an update of this client may be of so many examples."""
-        return examples == self.num_examples or not self.is_counted
-
-
-class PictureData(Contract):
-    """Original images for central training: each part as a COCO file and as the manifest of a SageMaker channel.
-
-    A manifest lists the part's COCO file and all its images, whose keys share a prefix.
-    """
-
-    train: FileEntry
-    train_manifest: FileEntry
-    test: FileEntry
-    test_manifest: FileEntry
-    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
-    validation_manifest: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
-
-
-class Encoding(Contract):
-    """The format of stored examples. A program that trains on them must have the same labels, in this order, and the same shapes.
-
-    `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are learned, and
-    `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table columns, and
-    `input_settings` are those of its `input_kind`, if that has any.
-    """
-
-    version: int = Field(ge=1)
-    labels: tuple[str, ...]
-    x: TensorSpec
-    y: tuple[TensorSpec, ...]
-    kind: Kind | None = Field(default=None, exclude_if=lambda kind: kind is None)
-    weighted: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
-    columns: Sha256 | None = Field(default=None, exclude_if=lambda digest: digest is None)
-    input_settings: dict[str, Any] = Field(default_factory=dict, exclude_if=lambda settings: not settings)
-
-
-class DataIndex(Contract):
-    """The result of a data import: one object per client and a test set.
-
-    If the data came with their owners, `client_tests` are the test sets of the single clients, and `test` is a sample of them. `labels` are
-    the data's own, if they define any. `examples_per_label` counts the training examples in the order of `encoding.labels`; for a detector
-    it counts objects, not images. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
-    tables. Data sets of earlier versions have none of the four. `validation` are a detector's images for choosing its score threshold,
-    on which no client trains. Every verdict on this test set repeats its `caveats`. The `earlier_caveats` concern only
-    models that were trained on an earlier data set, or continue such a model.
-
-    A data set from which clients were `erased`, or that was deleted, is retired: objects that it names are missing.
-    """
-
-    task: Identifier
-    dataset_id: Identifier
-    clients: tuple[ClientData, ...]
-    client_tests: tuple[ClientData, ...] = ()
-    test: FileEntry
-    test_examples: int = Field(ge=0)
-    labels: tuple[str, ...] = ()
-    pictures: PictureData | None = None
-    source: dict[str, Any] = Field(default_factory=dict)
-    encoding: Encoding | None = None
-    examples_per_label: tuple[int, ...] = ()
-    notes: tuple[str, ...] = ()
-    columns: tuple[str, ...] = ()
-    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
-    validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
-    erased: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda clients: not clients)
-    caveats: Caveats = ()
-    earlier_caveats: Caveats = ()
-    #: If whole clients are the test set: a number for each row of `test`, which the rows of one client share.
-    test_row_clients: tuple[int, ...] = Field(default=(), exclude_if=lambda clients: not clients)
-    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
-
-    @property
-    def is_retired(self) -> bool:
-        """Return whether objects that it names may be missing."""
-        return bool(self.erased or self.deleted_at)
-
-    @property
-    def file_keys(self) -> set[str]:
-        """Return the keys of the files that it names, which may be those of an earlier data set."""
-        common = (self.test, self.validation, *(file for _, file in self.pictures or ()))
-        return {one.key for one in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
-
-    #: The client of each row of `test`. Empty if the test set belongs to no client, and in data sets of earlier versions.
-    test_row_owners: Annotated[tuple[str, ...], SINGLE_EXAMPLES] = Field(default=(), exclude_if=lambda names: not names)
-    #: Each client's part of `examples_per_label`. Of very many clients, only the largest have an entry.
-    labels_by_client: Annotated[dict[str, tuple[int, ...]], SINGLE_EXAMPLES] = Field(
-        default_factory=dict, exclude_if=lambda counts: not counts
-    )
-
-    @property
-    def untrained(self) -> tuple[str, ...]:
-        """Return the classes without training examples."""
-        labels = self.encoding.labels if self.encoding else ()
-        return tuple(name for name, count in zip(labels, self.examples_per_label, strict=False) if not count)
-
-    @property
-    def is_counted(self) -> bool:
-        """Return whether its numbers of examples are known (`ClientData.is_counted`)."""
-        return all(client.is_counted for client in self.clients)
-
-    def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
-        """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""
-        return self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
-
-    @classmethod
-    def without_data(cls, task: str) -> Self:
-        """Return the index of a task whose data are all at sites or on devices. It is not stored."""
-        nothing = FileEntry(name="", key="", sha256="0" * 64, size=0)
-        return cls(task=task, dataset_id=AT_SITES, clients=(), test=nothing, test_examples=0, source={"kind": "sites"})
-
-
-class DatasetPointer(Contract):
-    """The current data import of a task."""
-
-    task: Identifier
-    dataset_id: Identifier
-    index_key: str

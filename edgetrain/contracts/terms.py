@@ -9,9 +9,9 @@ from edgetrain.contracts.learners import LearnerSpec
 from edgetrain.contracts.privacy.clients import ClientPrivacy
 from edgetrain.contracts.privacy.masks import Masks
 from edgetrain.contracts.privacy.peers import PeerMasks
-from edgetrain.contracts.records import NumberFormat
+from edgetrain.contracts.rounds import NumberFormat
 from edgetrain.contracts.run_input import UpdateFormatName
-from edgetrain.contracts.tasks import ClientSettings, NormStatistics
+from edgetrain.contracts.training_settings import ClientSettings, NormStatistics
 
 
 class RoundTerms(Contract):

@@ -7,7 +7,7 @@ from pydantic import Field
 from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
 from edgetrain.contracts.measuring import Measuring
-from edgetrain.contracts.records import ClientKind, Receipt, Refusal
+from edgetrain.contracts.rounds import ClientKind, Receipt, Refusal
 from edgetrain.contracts.sites.answers import Tally
 from edgetrain.contracts.tasks import TensorSpec
 from edgetrain.contracts.terms import RoundTerms

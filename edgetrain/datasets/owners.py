@@ -9,10 +9,10 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain import keys
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.ids import is_id
 from edgetrain.tasks.partition import dirichlet, groups_of, iid
 
 SPREAD_SEED: Final = 0
@@ -27,7 +27,7 @@ def client_id(name: str) -> str:
 
     If the id would lose letters of another script, or the end of the name, it ends with a hash of the name: `東京 2` becomes `2-HASH`.
     """
-    if keys.is_id(name):
+    if is_id(name):
         return name
     letters = unicodedata.normalize("NFKD", name)
     readable = re.sub(r"[^A-Za-z0-9]+", "-", letters.encode("ascii", "ignore").decode()).strip("-")
@@ -43,7 +43,7 @@ def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[
     Raises:
         DataFileInvalid: two names have the same id. Numbering them would give one client's id to another when a client is added.
     """
-    ids = {name: client_id(name) for name in sorted(set(names), key=lambda name: (not keys.is_id(name), name))}
+    ids = {name: client_id(name) for name in sorted(set(names), key=lambda name: (not is_id(name), name))}
     first: dict[str, str] = {}
     for name, id_ in ids.items():
         if first.setdefault(id_, name) != name:

@@ -9,12 +9,12 @@ from typing import Any, ClassVar, Final, Protocol
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain import keys
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.whole_clients import ClientChoice, without_owners
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.ids import checked_id
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_examples as checked_examples
 
@@ -182,6 +182,6 @@ def check_client_id(name: str, where: str) -> str:
         DataFileInvalid: it cannot be part of a key.
     """
     try:
-        return keys.checked_id(name, "the writer or client")
+        return checked_id(name, "the writer or client")
     except ValueError as error:
         raise DataFileInvalid(f"{where}: {error}") from error

@@ -11,8 +11,8 @@ from edgetrain.contracts import (
     TrainingInput,
 )
 from edgetrain.contracts.base import Document, optional
-from edgetrain.contracts.quality import InterfaceChange, Verdict
 from edgetrain.contracts.tasks import Carried
+from edgetrain.contracts.verdicts import InterfaceChange, Verdict
 
 
 class ImportDocument(Document):

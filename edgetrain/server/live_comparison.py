@@ -30,12 +30,13 @@ class NotComparable(Exception):
 
 @dataclass(frozen=True)
 class LiveResult:
-    """The `metrics` of the live version on a new version's test set, with their `caveats`; or the `obstacle` to measuring it.
+    """The live version's `metrics` on a new version's test set, also `by_class`, with `caveats`; or the `obstacle` to measuring it.
 
     All are empty if no version is live.
     """
 
     metrics: dict[str, float] = field(default_factory=dict)
+    by_class: dict[str, float] = field(default_factory=dict)
     caveats: tuple[str, ...] = ()
     obstacle: str | None = None
 
@@ -174,7 +175,7 @@ def measure_live(
         measured = measure_version(models, live, program_folder, test_spec, x, y, index, deadline)
     except NotComparable as reason:
         return LiveResult(obstacle=str(reason))
-    return LiveResult(measured.metrics, measured.caveats)
+    return LiveResult(measured.metrics, measured.by_class, measured.caveats)
 
 
 def measure_both(

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
-from edgetrain.keys import checked_id, is_id
+from edgetrain.ids import checked_id, is_id
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection_models import BuiltInDetection
 from edgetrain.tasks.builtin.digits import Digits

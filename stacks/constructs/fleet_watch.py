@@ -5,8 +5,8 @@ from typing import Final
 
 from constructs import Construct
 
-from edgetrain import keys
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
@@ -15,16 +15,16 @@ from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
 
 #: Partitions whose rows it reads and replaces.
-CHANGED: Final = (patterns.WATCHES, patterns.DRIFT, keys.DYNAMO_ROLLOUTS, keys.DYNAMO_ATTENTION)
-QUEUES: Final = (keys.DYNAMO_COUNTS, keys.DYNAMO_DUE_JUDGEMENTS)
+CHANGED: Final = (patterns.WATCHES, patterns.DRIFT, row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_ATTENTION)
+QUEUES: Final = (row_keys.DYNAMO_COUNTS, row_keys.DYNAMO_DUE_JUDGEMENTS)
 ACCESS: Final = Access(
     models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
     state_table=(
         Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
-        Rows(actions=("Query",), partitions=(*QUEUES, keys.DYNAMO_DEVICES, keys.DYNAMO_REPORTS)),
-        Rows(actions=("PutItem",), partitions=(keys.DYNAMO_SOURCES, keys.DYNAMO_DUE_JUDGEMENTS)),
-        Rows(actions=("DeleteItem",), partitions=(*QUEUES, keys.DYNAMO_ATTENTION)),
-        Rows(actions=("BatchGetItem",), partitions=(keys.DYNAMO_DEVICES,)),
+        Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_REPORTS)),
+        Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS)),
+        Rows(actions=("DeleteItem",), partitions=(*QUEUES, row_keys.DYNAMO_ATTENTION)),
+        Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
     ),
 )
 

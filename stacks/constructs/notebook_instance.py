@@ -12,7 +12,7 @@ from aws_cdk import aws_sagemaker as sagemaker
 from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.key_patterns import (
     CLIENT_ROWS,
@@ -45,7 +45,7 @@ ACCESS: Final = Access(
     models=Objects(reads=(PROGRAMS, MODELS, TASK_ARCHIVES), writes=(PROGRAMS, TASK_ARCHIVES)),
     runs=Objects(reads=(RUN_FILES, TRAINING_FILES)),
     state_table=(
-        Rows(actions=("GetItem", "Query"), partitions=("RUNS", keys.DYNAMO_ROLLOUTS, keys.DYNAMO_POLLERS)),
+        Rows(actions=("GetItem", "Query"), partitions=("RUNS", row_keys.DYNAMO_ROLLOUTS, row_keys.DYNAMO_POLLERS)),
         Rows(actions=("Query",), partitions=(DRIFT, EVALUATIONS)),
         Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
     ),

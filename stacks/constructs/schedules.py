@@ -13,6 +13,7 @@ from aws_cdk import aws_stepfunctions as sfn
 
 from edgetrain import keys
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
@@ -29,10 +30,10 @@ COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
     models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS)),
     state_table=(
-        Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(keys.DYNAMO_SCHEDULES,)),
-        Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_attempts("*"),)),
-        Rows(actions=("PutItem", "DeleteItem"), partitions=(keys.DYNAMO_APPOINTMENTS, keys.DYNAMO_ATTENTION)),
-        Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)),
+        Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
+        Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
+        Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
+        Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
     ),
 )
 
@@ -56,7 +57,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
         ),
         state_table=(
             *COMMON.state_table,
-            Rows(actions=("GetItem",), partitions=(keys.DYNAMO_RUNS, keys.DYNAMO_SITES)),
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_SITES)),
             Rows(actions=("Query",), partitions=(patterns.CHECK_INS,)),
             *signing.state_table,
         ),

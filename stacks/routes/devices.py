@@ -9,7 +9,8 @@ from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Rows
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
@@ -37,7 +38,7 @@ def create_device_authoriser(
         name=AUTHORISER,
         target=target,
         layers=layers,
-        access=Access(state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_DEVICES,)),)),
+        access=Access(state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),)),
         storage=storage,
         environment={"LEDGER_TABLE": storage.state_table.table_name, "DEVICE_AUDIENCE": publisher.key_id},
         memory_mb=SMALL_MB,

@@ -12,6 +12,7 @@ from typing import Any, Final
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import Feedback
 from edgetrain.datasets.synthetic.scenes import draw_scene
 from edgetrain.server.state.central.feedback import FeedbackStore
@@ -134,7 +135,7 @@ def test_what_no_training_needs_is_known(granted: Granted) -> None:
     # These trainings are too short to delete a checkpoint. The one at its time limit does (tests/integration/central).
     ours = [statement for statement in ours if statement.label != "JobRole: s3:DeleteObject"]
     # Endpoints count their answers (tests/integration/serving), but no promotion's self-test.
-    ours = [one for one in ours if not (one.actions == ("dynamodb:PutItem",) and keys.DYNAMO_COUNTS in one.text)]
+    ours = [one for one in ours if not (one.actions == ("dynamodb:PutItem",) and row_keys.DYNAMO_COUNTS in one.text)]
     unknown = [statement for statement in ours if not set(statement.actions) <= KNOWN]
     # SageMaker reads the first model from the CDK's assets when it starts a container, which no promotion makes it do.
     assert [(one.label, "-assets-" in one.text) for one in unknown] == [("ObjectsContainerRole: s3:GetObject", True)]

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from localcloud.iam import Policy, decide
 from localcloud.iam.evaluator import Permissions, Question
 from localcloud.iam.principals import Principal
@@ -61,7 +62,7 @@ def touches(properties: dict[str, Any], tags: dict[str, str], client: str, run: 
     data = f"arn:aws:s3:::data/{keys.client_data('t', 'd', client)}"
     tests = f"arn:aws:s3:::data/{keys.client_test_data('t', 'd', client)}"
     update = f"arn:aws:s3:::runs/{keys.update(run, 1, client)}"
-    own = row(keys.dynamo_client(run, client))
+    own = row(row_keys.dynamo_client(run, client))
     asked = {
         "read data": may(properties, tags, "s3:GetObject", data),
         "write data": may(properties, tags, "s3:PutObject", data),
@@ -107,7 +108,7 @@ def test_without_both_tags_there_is_no_update_and_no_row(aws: Assembly, tags: di
 
 def test_a_client_has_no_access_to_the_seal(aws: Assembly) -> None:
     training, tags = role(aws, "ClientData"), {"client": "3", "run": "r"}
-    for partition in (keys.dynamo_round("r", 1), keys.dynamo_round("rr", 1), keys.dynamo_client("r", "4")):
+    for partition in (row_keys.dynamo_round("r", 1), row_keys.dynamo_round("rr", 1), row_keys.dynamo_client("r", "4")):
         for action in ("ConditionCheckItem", "GetItem", "PutItem"):
             assert not may(training, tags, f"dynamodb:{action}", TABLE, **row(partition))
 

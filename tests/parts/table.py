@@ -47,7 +47,7 @@ STARTING = (
 EVERYTHING = (
     *("requirements/", "pyproject.toml", "tests/conftest.py", "tests/parts/", *_packages("contracts common")),
     *(f"edgetrain/{name}/__init__.py" for name in ("models", "server")),
-    *(f"edgetrain/{name}.py" for name in ("__init__", "cdk", "errors", "keys", "limits", "moved", "tables")),
+    *(f"edgetrain/{name}.py" for name in ("__init__", "cdk", "errors", "ids", "keys", "limits", "moved", "tables")),
 )
 LOGIC_SHARDS = 2
 #: After a change to more parts of the application, CI has no time for `REPEATS`.

@@ -7,8 +7,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain import keys, limits
+from edgetrain.common import row_keys
+from edgetrain.ids import ID_PATTERN, checked_id
 
-ids = st.from_regex(keys.ID_PATTERN, fullmatch=True).filter(lambda text: not text.endswith("\n"))
+ids = st.from_regex(ID_PATTERN, fullmatch=True).filter(lambda text: not text.endswith("\n"))
 rounds = st.integers(1, limits.MAX_ROUNDS)
 
 
@@ -37,7 +39,7 @@ def test_the_layout() -> None:
 @given(run=ids, first=rounds, second=rounds)
 def test_rounds_sort_as_they_are_counted(run: str, first: int, second: int) -> None:
     assert (keys.closed_round(run, first) < keys.closed_round(run, second)) == (first < second)
-    assert (keys.dynamo_round(run, first) < keys.dynamo_round(run, second)) == (first < second)
+    assert (row_keys.dynamo_round(run, first) < row_keys.dynamo_round(run, second)) == (first < second)
 
 
 @given(first=st.tuples(ids, rounds, ids), second=st.tuples(ids, rounds, ids))
@@ -48,7 +50,7 @@ def test_no_two_clients_share_a_key(first: tuple[str, int, str], second: tuple[s
 @pytest.mark.slow
 @given(first=st.tuples(ids, ids), second=st.tuples(ids, ids))
 def test_no_two_clients_share_a_partition(first: tuple[str, str], second: tuple[str, str]) -> None:
-    assert (keys.dynamo_client(*first) == keys.dynamo_client(*second)) == (first == second)
+    assert (row_keys.dynamo_client(*first) == row_keys.dynamo_client(*second)) == (first == second)
 
 
 @given(value=ids)
@@ -59,11 +61,11 @@ def test_an_id_may_be_the_value_of_a_session_tag(value: str) -> None:
 
 @given(value=ids)
 def test_an_id_that_may_be_part_of_a_key(value: str) -> None:
-    assert keys.checked_id(value, "client") == value
+    assert checked_id(value, "client") == value
     assert "/" not in value
 
 
 @pytest.mark.parametrize("value", ["", "a/b", "..", ".x", "_x", "a b", "a\n", "ä", "a" * 65, "a\0"])
 def test_an_id_that_may_not(value: str) -> None:
     with pytest.raises(ValueError, match="client"):
-        keys.checked_id(value, "client")
+        checked_id(value, "client")

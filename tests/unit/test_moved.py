@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.federated.strategies.custom import INTERFACES
-from edgetrain.moved import DISSOLVED, MOVED, STAYED, find_current_name
+from edgetrain.moved import DISSOLVED, MOVED, SPLIT, STAYED, find_current_name
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from tests.helpers.project import ROOT, tracked_files
 
@@ -123,3 +123,14 @@ def test_the_names_in_stored_tasks_job_archives_and_keras_files_stay():
     assert all(map(callable, (Task, layers_within, AnswerSilence, MuteSilence)))
     assert keras.saving.get_registered_object("edgetrain>MuteSilence") is MuteSilence
     assert keras.saving.get_registered_object("edgetrain>AnswerSilence") is AnswerSilence
+
+
+@pytest.mark.parametrize("name", SPLIT)
+def test_a_split_module_still_offers_the_names_of_its_parts(name):
+    module = importlib.import_module(name)
+    for part in map(importlib.import_module, SPLIT[name]):
+        own = {key: value for key, value in vars(part).items() if getattr(value, "__module__", None) == part.__name__}
+        assert own
+        assert [key for key, value in own.items() if key[0] != "_" and getattr(module, key) is not value] == []
+    with pytest.raises(AttributeError, match=f"'{name}' has no attribute 'nothing'"):
+        _ = module.nothing

@@ -57,7 +57,7 @@ def new(
     """Write a policy for an invitation."""
     from edgetrain.cli.site_budget import chosen_budget
     from edgetrain.clients.device.identity import is_on_this_machine
-    from edgetrain.keys import is_id
+    from edgetrain.ids import is_id
     from edgetrain.sdk.sites.owner import new_site
 
     named = {task: place for task, _, place in (one.partition("=") for one in data)}

@@ -288,7 +288,7 @@ def closing_words(document: "RunDocument") -> str:
 
 def few_devices(document: "RunDocument") -> str | None:
     """Return a sentence about the rounds to which fewer devices came than they have waited for, or None."""
-    from edgetrain.contracts.records import is_remote
+    from edgetrain.contracts.rounds import is_remote
 
     came = {round_.round: sum(is_remote(update.kind) for update in round_.updates) for round_ in document.rounds}
     short = [round_ for round_ in document.rounds if came[round_.round] < round_.devices_wanted]

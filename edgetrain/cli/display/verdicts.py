@@ -8,7 +8,7 @@ from edgetrain.common.text.printable import shortened
 
 if TYPE_CHECKING:
     from edgetrain.contracts.evaluations import Evaluation
-    from edgetrain.contracts.quality import Verdict
+    from edgetrain.contracts.verdicts import Verdict
 
 #: The most classes and clients that get a line.
 MAX_CLASSES: Final = 10

@@ -9,9 +9,9 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from edgetrain import keys
 from edgetrain.contracts import DEFAULT_DELTA, SitePolicy, TaskPolicy
 from edgetrain.errors import UsageError, WorkRefused
+from edgetrain.ids import is_id
 
 #: The fewest examples whose tally or sums leave without masks, unless a policy's file says otherwise.
 MIN_GROUP: Final = 5
@@ -71,7 +71,7 @@ class Terms:
 
 def check_task(task: str) -> None:
     """Raise `UsageError` if this is not the name of a task."""
-    if not keys.is_id(task):
+    if not is_id(task):
         raise UsageError(f"the task is {task!r}: expected 1 to 64 of A-Z a-z 0-9 - _")
 
 

@@ -46,7 +46,7 @@ from edgetrain.contracts import (
     TaskSpec,
     UpdateOffer,
 )
-from edgetrain.contracts.records import REFUSAL_CHARACTERS
+from edgetrain.contracts.rounds import REFUSAL_CHARACTERS
 from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import find_reason_to_decline

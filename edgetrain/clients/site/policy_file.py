@@ -21,9 +21,9 @@ from edgetrain.contracts.privacy.examples import MAX_EXAMPLE_EPSILON, MIN_BUDGET
 from edgetrain.contracts.privacy.peers import PEER_KEY_PATTERN
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import DataFileInvalid, SiteInvalid
+from edgetrain.ids import ID_PATTERN
 from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.inputs.tables.cells import THOUSANDS
-from edgetrain.keys import ID_PATTERN
 
 POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118

@@ -12,7 +12,7 @@ from pydantic.fields import FieldInfo
 from edgetrain.common.text.values import number_of
 from edgetrain.contracts import Contract
 from edgetrain.contracts.sample_inputs import sample_input
-from edgetrain.keys import ID_PATTERN
+from edgetrain.ids import ID_PATTERN
 
 #: Length to which a message truncates a value.
 SHOWN_CHARACTERS: Final = 60

@@ -13,8 +13,9 @@ from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.sites.answers import SiteOutcome, SiteResult, SiteWork
 from edgetrain.contracts.sites.declarations import SiteDeclaration
 from edgetrain.contracts.sites.descriptions import TallyQuestion
-from edgetrain.contracts.tasks import ClientSettings, TaskSpec
+from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.tickets import OpenRound, StoredFile, TaskFile, Ticket, TicketId, UpdateOffer
+from edgetrain.contracts.training_settings import ClientSettings
 
 #: The beginning of the name of each function that wakes a site. The operator's role may invoke no other function of other accounts.
 WAKE_PREFIX: Final = "edgetrain-site-"

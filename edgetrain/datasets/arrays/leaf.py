@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
-from edgetrain import keys
 from edgetrain.common.text.folders import files_in
 from edgetrain.common.text.json_files import read_member, read_members
 from edgetrain.common.text.names import listed
@@ -20,6 +19,7 @@ from edgetrain.datasets.arrays import leaf_text
 from edgetrain.datasets.arrays.leaf_samples import read_samples, read_user_lists
 from edgetrain.datasets.sources import MAX_EXAMPLES, ClientPart, ClientSource, check_client_id
 from edgetrain.errors import DataFileInvalid
+from edgetrain.ids import is_id
 from edgetrain.tasks.base import Task
 
 #: The two halves of a data set, and whether they are for testing.
@@ -130,7 +130,7 @@ def _name(user: Any) -> str | None:
 
 def _shorten_name(name: str) -> str:
     """Replace the end of a long name by a hash."""
-    if len(name) <= LONGEST_NAME or not keys.is_id(name[:LONGEST_NAME]):
+    if len(name) <= LONGEST_NAME or not is_id(name[:LONGEST_NAME]):
         return name
     digits = hashlib.sha256(name.encode()).hexdigest()[:8]
     return f"{name[: LONGEST_NAME - len(digits) - 1]}-{digits}"

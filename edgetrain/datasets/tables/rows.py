@@ -193,7 +193,7 @@ class TableSource(ClientSource):
             return
         if options.clients is None:
             by_name = _join_by_name(pieces)
-        else:  # `--clients` replaces those of the tables
+        else:
             by_name = self._pool_and_divide(pieces, options.clients, findings.sides)
         self._clients = len(by_name)
         ids = client_ids(by_name, findings.remarks)

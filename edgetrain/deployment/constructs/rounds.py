@@ -7,6 +7,7 @@ from typing import Final
 from constructs import Construct
 
 from edgetrain import keys, limits
+from edgetrain.common import row_keys
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.common.key_patterns import (
@@ -77,15 +78,15 @@ OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
 BUDGETS: Final = "PRIVACY"
 READS_BUDGETS: Final = Rows(actions=("GetItem",), partitions=(BUDGETS,))
-READS_SITES: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_SITES,))
-READS_ROLLOUTS: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,))
+READS_SITES: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES,))
+READS_ROLLOUTS: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,))
 #: A worse result needs attention if devices or the endpoint run the version.
 SIGNALS_EVALUATIONS: Final = (
     Rows(actions=("Query", "PutItem"), partitions=(EVALUATIONS,)),
-    Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(keys.DYNAMO_ATTENTION,)),
+    Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_ATTENTION,)),
     READS_ROLLOUTS,
 )
-READS_POLLERS: Final = Rows(actions=("Query",), partitions=(keys.DYNAMO_POLLERS,))
+READS_POLLERS: Final = Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,))
 READS_SITE_WORK: Final = Rows(actions=("BatchGetItem",), partitions=(SITE_WORK,))
 CLOSES_TICKETS: Final = (
     Rows(actions=("Query",), partitions=(TICKETS,)),
@@ -109,7 +110,7 @@ STATES: Final[dict[str, StateSpec]] = {
             ),
             state_table=(
                 RUN_ROWS,
-                Rows(actions=("GetItem",), partitions=(BUDGETS, keys.DYNAMO_ROLLOUTS)),
+                Rows(actions=("GetItem",), partitions=(BUDGETS, row_keys.DYNAMO_ROLLOUTS)),
                 READS_SITES,
                 READS_POLLERS,
             ),
@@ -147,10 +148,10 @@ STATES: Final[dict[str, StateSpec]] = {
             runs=Objects(reads=(RUN, COHORT, GLOBALS, SEALED, CLOSED, COUNTED, REPORTED)),
             state_table=(
                 Rows(actions=("GetItem",), partitions=(SEALS, "RUNS")),
-                Rows(actions=("Query",), partitions=(keys.DYNAMO_POLLERS, TICKETS)),
+                Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS, TICKETS)),
                 Rows(actions=("GetItem", "PutItem", "UpdateItem"), partitions=(OPEN_ROUNDS,)),
                 Rows(actions=("GetItem", "PutItem"), partitions=(SITE_WORK,)),
-                Rows(actions=("BatchGetItem",), partitions=(keys.DYNAMO_SITES, SITE_WORK, CHECK_INS)),
+                Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_SITES, SITE_WORK, CHECK_INS)),
             ),
         ),
     ),

@@ -11,7 +11,7 @@ from aws_cdk import aws_sagemaker as sagemaker
 from constructs import Construct
 
 from edgetrain import keys
-from edgetrain.common import key_patterns
+from edgetrain.common import key_patterns, row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.deployment.constructs.container_image import ContainerImage
 from edgetrain.deployment.constructs.sagemaker_role import SageMakerRole
@@ -68,7 +68,7 @@ class ServedEndpoint(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
-        rows = (Rows(actions=("PutItem",), partitions=(keys.DYNAMO_COUNTS,)),) if is_watched else ()
+        rows = (Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_COUNTS,)),) if is_watched else ()
         role = self._create_role(task, storage, asset, image.repository_arn, rows)
         variables = (
             {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_MEMORY_DIVISOR)}

@@ -101,7 +101,7 @@ class AssumedClients:
         *self._names, self._role = named(environment, *STORES, "CLIENT_ROLE_ARN")
 
     def open_stores(self, run_id: str, client: str) -> RoundStores:
-        """See `ClientSessions`. Ids contain only characters that session tags allow (`edgetrain.keys.ID_PATTERN`)."""
+        """See `ClientSessions`. Ids contain only characters that session tags allow (`edgetrain.ids.ID_PATTERN`)."""
         sessions, s3, dynamodb = self._shared
         keys = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
         return _stores(self._names, acting(s3, keys), acting(dynamodb, keys))

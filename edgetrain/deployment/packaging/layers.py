@@ -42,6 +42,7 @@ DROPPED: Final = (
     *("*.dist-info/sboms/*", "*.dist-info/entry_points.txt"),
     *("numpy/distutils/*", "numpy/f2py/*", "numpy/_pyinstaller/*"),
     *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
+    "numpy/_core/_simd.*",  # only for NumPy's own tests
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
     *(f"aws_lambda_powertools/utilities/{part}/*" for part in ("data_classes", "idempotency", "parser")),
     *IMAGE_FORMATS,

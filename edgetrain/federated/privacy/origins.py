@@ -26,9 +26,10 @@ from edgetrain.contracts import (
     VersionPrivacy,
     metric_of,
 )
+from edgetrain.contracts.assessment import ASSESSMENT
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
-from edgetrain.contracts.quality import ASSESSMENT, QUALITY
+from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
 #: The entry of a version's lineage that has its `VersionPrivacy`.

@@ -8,7 +8,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
 
 #: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.

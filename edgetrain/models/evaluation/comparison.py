@@ -7,7 +7,7 @@ from edgetrain.common.text.figures import format_apart, format_decimal, name_met
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
 from edgetrain.contracts.metrics import BASELINES, TEST_PART, main_metric
-from edgetrain.contracts.quality import Comparison, InterfaceChange, Verdict
+from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.onnx_checks import is_warning
 from edgetrain.models.evaluation.verdicts import append_caveats, is_private, read_quality_of, verdict_on
 

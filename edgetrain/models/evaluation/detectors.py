@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_percent
-from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured, Verdict
+from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured
+from edgetrain.contracts.verdicts import Verdict
 
 #: A detector is poor if its AP50 on the test images, or its F1 score at its threshold, is below this.
 POOR: Final = 0.5

@@ -9,7 +9,9 @@ from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import OWN_TEST_SET, Evaluation, EvaluationDocument
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
-from edgetrain.contracts.quality import Findings, Quality, RunQuality, Verdict, add_caveats, add_client_results
+from edgetrain.contracts.quality import Findings, Quality
+from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.comparison import compare_metrics
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import add_history, append_caveats, is_clearly_better, verdict_of
@@ -25,7 +27,7 @@ def describe_evaluation(
     version: int | None,
     published: PublishedResult | None,
     metrics: Mapping[str, float],
-    quality: Quality | Assessment | None,
+    quality: ModelResults | None,
     *,
     examples: int,
     tested_by: TestedBy,
@@ -55,7 +57,7 @@ def describe_evaluation(
         metrics=dict(metrics),
         metrics_deviation=deviation,
         baseline=quality.baseline if isinstance(quality, Assessment) else baseline,
-        classes={} if quality is None else {**(quality.test if isinstance(quality, Quality) else quality).classes},
+        classes={} if quality is None else {**quality.classes},
         verdict=verdict.model_copy(update={"training": None, "advice": advice, "remarks": tuple(remarks)}),
         notes=tuple(notes),
     )
@@ -68,7 +70,7 @@ def describe_findings(spec: TaskSpec, findings: Findings, min_score: float, test
     )
 
 
-def find_quality(spec: TaskSpec, reported: ReportedRound, tested_by: TestedBy) -> Quality | Assessment | None:
+def find_quality(spec: TaskSpec, reported: ReportedRound, tested_by: TestedBy) -> ModelResults | None:
     """Return the counts in the record of a run without rounds, if it has any."""
     if reported.findings is not None and reported.min_score is not None:
         return describe_findings(spec, reported.findings, reported.min_score, tested_by)
@@ -82,7 +84,7 @@ def describe_run_evaluation(
     tested_by: TestedBy = "sites" if run.input.sites else "devices" if run.input.devices else "cloud"
     quality = find_quality(spec, reported, tested_by) if whole is None else whole.quality
     if quality is not None and reported.deviation is None:
-        quality = add_client_results(quality, rank_evaluations(reported.clients))
+        quality = quality.with_client_results(rank_evaluations(reported.clients))
     found = describe_evaluation(
         spec,
         run.input.base_version,

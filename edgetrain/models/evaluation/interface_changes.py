@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts.predictions import InputColumn, ModelInterface
-from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.declarations import (
     find_served_kind,

@@ -5,14 +5,14 @@ from typing import cast
 
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.quality import Quality, Results, add_caveats
+from edgetrain.contracts.results import ResultsT, add_caveats
 
 
-def name_lacking_classes(results: Results, labels: Sequence[str], untrained: Collection[str] = ()) -> Results:
+def name_lacking_classes(results: ResultsT, labels: Sequence[str], untrained: Collection[str] = ()) -> ResultsT:
     """Return results with a caveat about the `labels` without test examples, and one about those that are `untrained`."""
     if " " in labels:  # an alphabet, of which no text has every character
         return results
-    tested = _list_tested(results)
+    tested = results.list_tested_classes()
     if not tested or not tested <= {*labels}:  # no counts are known, or a trainer has other classes
         return results
     caveats = []
@@ -25,14 +25,8 @@ def name_lacking_classes(results: Results, labels: Sequence[str], untrained: Col
         caveats.append(f"No training example has {listed([*untrained])}, so the model could not learn that: add some.")
     if isinstance(results, Assessment):
         missed = tuple(name for name in untrained if name in tested)
-        results = cast("Results", results.model_copy(update={"untrained": missed}))
+        results = cast("ResultsT", results.model_copy(update={"untrained": missed}))
     return add_caveats(results, caveats)
-
-
-def _list_tested(results: Quality | Assessment) -> set[str]:
-    if isinstance(results, Quality):
-        return {name for name, counts in results.test.classes.items() if counts.objects}
-    return {name for name, counts in results.classes.items() if counts.examples}
 
 
 def describe_unanswered(version: int | None, classes: Sequence[str]) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ from typing import Final
 
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.quality import Quality
+from edgetrain.contracts.results import ModelResults
 from edgetrain.models.evaluation.detectors import TASK
 
 STRONGER: Final = "dinov2"
@@ -21,7 +22,7 @@ GOOD_AP50: Final = 0.7
 GOOD_ACCURACY: Final = 0.85
 
 
-def suggest_stronger_model(results: Quality | Assessment | None) -> tuple[str, ...]:
+def suggest_stronger_model(results: ModelResults | None) -> tuple[str, ...]:
     """Return a remark if these are weak results of a small model that `--model` has chosen; otherwise nothing."""
     if isinstance(results, Quality) and results.task == TASK and results.test.objects and results.test.ap50 < GOOD_AP50:
         return _compare_prices(DETECTORS, results.model, "import or build")

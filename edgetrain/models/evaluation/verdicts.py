@@ -5,10 +5,12 @@ from typing import Final
 
 from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, metric_of
-from edgetrain.contracts.assessment import Assessment, PublishedResult
+from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
-from edgetrain.contracts.quality import ASSESSMENT, QUALITY, Quality, Verdict
+from edgetrain.contracts.quality import QUALITY, Quality
+from edgetrain.contracts.results import ModelResults
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics
 from edgetrain.models.evaluation.detectors import judge_detector
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
@@ -19,7 +21,7 @@ CLEAR_DIFFERENCE: Final = 0.03
 
 def verdict_of(
     metrics: Mapping[str, float],
-    quality: Quality | Assessment | None,
+    quality: ModelResults | None,
     *,
     is_federated: bool,
     is_private: bool = False,
@@ -61,7 +63,7 @@ def append_caveats(verdict: Verdict | None, caveats: Sequence[str]) -> Verdict |
     )
 
 
-def read_quality_of(manifest: Manifest) -> Quality | Assessment | None:
+def read_quality_of(manifest: Manifest) -> ModelResults | None:
     """Return the results that a version's lineage has."""
     lineage = manifest.lineage
     if ASSESSMENT in lineage:
@@ -75,7 +77,7 @@ def read_published_result(manifest: Manifest) -> PublishedResult:
     return PublishedResult(metrics=manifest.metrics, intervals=found.intervals if isinstance(found, Assessment) else {})
 
 
-def verdict_on(manifest: Manifest, quality: Quality | Assessment | None = None) -> Verdict | None:
+def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdict | None:
     """Return the verdict on a published version. `quality` has its run's whole results, of which the lineage has a part."""
     lineage = manifest.lineage
     return verdict_of(

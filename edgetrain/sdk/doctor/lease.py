@@ -9,7 +9,8 @@ from typing import Final
 
 from pydantic import Field
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.errors import TransientError
 from edgetrain.storage.rows import TableRows
@@ -31,8 +32,8 @@ class Lease(Contract):
 def acquire(rows: TableRows, mine: Lease, clean_up: Callable[[Lease], None], say: Callable[[str], None]) -> None:
     """Write the row. Wait for another check to end first, or `clean_up` after it if it is dead."""
     seen, since = None, time.monotonic()
-    while not rows.claim(*keys.DYNAMO_DOCTOR, mine):
-        other = rows.get(*keys.DYNAMO_DOCTOR, Lease)
+    while not rows.claim(*row_keys.DYNAMO_DOCTOR, mine):
+        other = rows.get(*row_keys.DYNAMO_DOCTOR, Lease)
         if other is None:
             continue
         if seen is None:
@@ -58,7 +59,7 @@ def keep_renewing(rows: TableRows, mine: Lease) -> Iterator[None]:
     def beat() -> None:
         while not ended.wait(BEAT_SECONDS):
             with suppress(TransientError):  # the next beat is its retry
-                rows.change(*keys.DYNAMO_DOCTOR, Lease, count)
+                rows.change(*row_keys.DYNAMO_DOCTOR, Lease, count)
 
     with ThreadPoolExecutor(1) as thread:
         try:
@@ -71,5 +72,5 @@ def keep_renewing(rows: TableRows, mine: Lease) -> Iterator[None]:
 
 def release(rows: TableRows, lease: Lease) -> None:
     """Delete the row if it is still this check's."""
-    if (row := rows.get(*keys.DYNAMO_DOCTOR, Lease)) is not None and row.name == lease.name:
-        rows.delete(*keys.DYNAMO_DOCTOR, known=row)
+    if (row := rows.get(*row_keys.DYNAMO_DOCTOR, Lease)) is not None and row.name == lease.name:
+        rows.delete(*row_keys.DYNAMO_DOCTOR, known=row)

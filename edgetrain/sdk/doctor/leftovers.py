@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import EnrolmentRow, Poller
 from edgetrain.sdk.doctor.lease import Lease
 from edgetrain.sdk.users import accounts
@@ -25,16 +26,16 @@ def delete_leftovers(
 
 def _delete_device(rows: TableRows, lease: Lease) -> None:
     name, device = lease.name, lease.device
-    rows.delete(keys.DYNAMO_DEVICES, device)
-    rows.delete(keys.DYNAMO_DEVICE_NAMES, keys.dynamo_device_name(name, device))
-    rows.delete(keys.dynamo_check_ins(name), device)
-    for digest, code in rows.by_key(keys.DYNAMO_ENROLMENTS, EnrolmentRow):
+    rows.delete(row_keys.DYNAMO_DEVICES, device)
+    rows.delete(row_keys.DYNAMO_DEVICE_NAMES, row_keys.dynamo_device_name(name, device))
+    rows.delete(row_keys.dynamo_check_ins(name), device)
+    for digest, code in rows.by_key(row_keys.DYNAMO_ENROLMENTS, EnrolmentRow):
         if code.name == name:
-            rows.delete(keys.DYNAMO_ENROLMENTS, digest)
-    rows.delete(keys.DYNAMO_NEWEST_CODES, keys.dynamo_newest_code(name, is_site=False))
-    for sort, poller in rows.by_key(keys.DYNAMO_POLLERS, Poller):
+            rows.delete(row_keys.DYNAMO_ENROLMENTS, digest)
+    rows.delete(row_keys.DYNAMO_NEWEST_CODES, row_keys.dynamo_newest_code(name, is_site=False))
+    for sort, poller in rows.by_key(row_keys.DYNAMO_POLLERS, Poller):
         if poller.client.startswith(device):
-            rows.delete(keys.DYNAMO_POLLERS, sort)
+            rows.delete(row_keys.DYNAMO_POLLERS, sort)
 
 
 def _delete_images(data: S3ObjectStore, lease: Lease, images: Sequence[str] | None) -> None:

@@ -2,13 +2,13 @@
 
 from datetime import UTC, datetime
 
-from edgetrain import keys
 from edgetrain.contracts import DeviceRow, ReportRow, Rollout
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.contracts.drift import SourceRow
 from edgetrain.errors import DataNotFound, DeviceNotFound
 from edgetrain.federated.fleet.health import assess_health
 from edgetrain.federated.fleet.rollouts import renumber_failure
+from edgetrain.ids import is_id
 from edgetrain.sdk.fleet.documents import (
     DeviceDocument,
     DevicesDocument,
@@ -57,7 +57,7 @@ def revoke(devices: DeviceStore, named: str, now: datetime) -> RevokedDocument:
     """
     at = now.timestamp()
     is_enrolled = any(row.revoked_at is None for row in find_devices(devices, named))
-    if not is_enrolled and keys.is_id(named) and devices.codes.has_unused(named, at, is_site=False):
+    if not is_enrolled and is_id(named) and devices.codes.has_unused(named, at, is_site=False):
         devices.codes.cancel(named, at, is_site=False)
         return RevokedDocument(devices=())
     return RevokedDocument(
@@ -99,7 +99,7 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
 
 def find_devices(devices: DeviceStore, named: str) -> list[DeviceRow]:
     """Return the devices with this id or name, also revoked ones."""
-    if not keys.is_id(named):
+    if not is_id(named):
         return []
     by_id = devices.device(named)
     return [*([] if by_id is None or by_id.is_site else [by_id]), *devices.names.named(named)]

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from datetime import UTC, datetime
 
-from edgetrain import keys
 from edgetrain.errors import DeviceNotFound, UsageError
+from edgetrain.ids import is_id
 from edgetrain.sdk.fleet.devices import find_devices
 from edgetrain.sdk.fleet.documents import ClientDocument, ClientsDocument, RestoredDocument
 from edgetrain.server.state.fleet.devices import DeviceStore
@@ -46,7 +46,7 @@ def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], na
     """
     tasks = sorted(tasks)
     enrolled = find_devices(devices, named)
-    asking = keys.is_id(named) and any(tickets.checked_in(task, named) for task in tasks)
+    asking = is_id(named) and any(tickets.checked_in(task, named) for task in tasks)
     clients = [row.device for row in enrolled] or ([named] if asking else [])
     if not clients:
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")

@@ -6,7 +6,7 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import DataIndex, Manifest
-from edgetrain.contracts.quality import Comparison, InterfaceChange
+from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.models.evaluation.comparison import allows_change, compare_metrics, compare_versions, find_test_data
 from edgetrain.models.evaluation.verdicts import is_private

@@ -9,7 +9,7 @@ from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.contracts.evaluations import EvaluationDocument
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Comparison, Verdict
+from edgetrain.contracts.verdicts import Comparison, Verdict
 from edgetrain.models.evaluation.verdicts import verdict_on
 
 if TYPE_CHECKING:

@@ -18,10 +18,9 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import LABEL_COLUMN, Manifest, TaskSpec
-from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.onnx_checks import OnnxCheck
-from edgetrain.contracts.quality import Quality, add_caveats
+from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.holdout.train_test_split import HoldOut
@@ -58,7 +57,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.trainer_file import code_of
 
 #: A model's metrics, its results by class, and the number of examples.
-Results = tuple[dict[str, float], Quality | Assessment, int]
+Results = tuple[dict[str, float], ModelResults, int]
 #: The client to whom all files belong.
 OWNER: Final = "local"
 NO_HOLD_OUT: Final = HoldOut(0, 0)
@@ -248,7 +247,7 @@ def _measure_program(
     if spec.kind == "detection":
         objects = y[spec.y[0].name]
         found = detections_in(spec, infer_answers(program, weights, as_array(x)))
-        return _summarize(measure_detections(spec, found, objects, min_score), None, spec, objects, clients)
+        return _summarize(measure_detections(spec, found, objects, min_score), spec, objects, clients)
     if not spec.reads_own_data:
         metrics = metrics_on(program, weights, x, y)
         return metrics, assess_on(program, weights, x, y, metrics, _number_clients(clients), clients), len(x)

@@ -17,7 +17,7 @@ from edgetrain.errors import NotDeployed, UsageError
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
     from edgetrain.contracts.devices import RolloutDocument
-    from edgetrain.contracts.quality import Comparison
+    from edgetrain.contracts.verdicts import Comparison
     from edgetrain.sdk.argument_types import RowsLike
     from edgetrain.sdk.models.documents import (
         AccessDocument,
@@ -180,7 +180,7 @@ class Models:
         """
         from datetime import UTC, datetime
 
-        from edgetrain.contracts.records import VersionAccess
+        from edgetrain.contracts.versions import VersionAccess
         from edgetrain.sdk.models.documents import AccessDocument
         from edgetrain.server.state import version_access
 

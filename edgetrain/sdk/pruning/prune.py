@@ -8,6 +8,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.deletions import DeletionMark
+from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.pruning.datasets import mark_dataset
 from edgetrain.sdk.pruning.documents import PrunedItem, PruneDocument
@@ -47,7 +48,7 @@ def prune(
 
 def _list_tasks(federation: Federation) -> list[str]:
     stored = (key for prefix in (keys.PROGRAMS_PREFIX, keys.models_prefix()) for key in federation.models.keys(prefix))
-    return sorted(filter(keys.is_id, {key.split("/")[1] for key in stored}))
+    return sorted(filter(is_id, {key.split("/")[1] for key in stored}))
 
 
 def _prune_task(

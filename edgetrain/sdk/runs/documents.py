@@ -25,9 +25,9 @@ from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.trainers import TrainerSettings
+from edgetrain.contracts.verdicts import Verdict
 
 
 class UpdateDocument(Document):

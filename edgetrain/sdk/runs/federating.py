@@ -6,7 +6,7 @@ from typing import Any
 
 from edgetrain import keys
 from edgetrain.contracts.estimates import PlanDocument
-from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.sdk.data.importing import note_model
 from edgetrain.sdk.models.comparing import announce_change
@@ -20,7 +20,7 @@ from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
 from edgetrain.server.state.starting import start_or_resume
 from edgetrain.server.state.trained_tasks import is_trained
-from edgetrain.server.validation.combinations import Draft
+from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.run_options import RunOptions
 from edgetrain.server.validation.unused import notes_on_unused
 

@@ -20,7 +20,8 @@ from edgetrain.server.state.fleet.reachable import lack_of_devices
 from edgetrain.server.state.run_context import StoredContext, site_store
 from edgetrain.server.validation.default_masks import warn_of_plain_sums
 from edgetrain.server.validation.inputs import parse_input
-from edgetrain.server.validation.run import check_plan, check_run
+from edgetrain.server.validation.plan import check_plan
+from edgetrain.server.validation.run import check_run
 from edgetrain.server.validation.site_needs import lacks_masks
 
 Checked = TypeVar("Checked")

@@ -19,6 +19,7 @@ from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
+from edgetrain.ids import is_id
 from edgetrain.models.evaluation.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import (
@@ -97,7 +98,7 @@ def read_run_state(federation: Federation, run_id: str) -> RunState:
     Raises:
         RunNotFound: the run does not exist, or has no row yet.
     """
-    row = find_row(federation.state_table, run_id) if keys.is_id(run_id) else None
+    row = find_row(federation.state_table, run_id) if is_id(run_id) else None
     if row is None:
         _, status = _find_current_execution(federation, run_id)
         raise RunNotFound(
@@ -117,7 +118,7 @@ def find_run(federation: Federation, run_id: str) -> StartedRun:
 
 def _find_current_execution(federation: Federation, run_id: str) -> tuple[str, Status]:
     """Return the ARN of a run's latest execution, and the run's status. Raises `RunNotFound` if the run does not exist."""
-    if not keys.is_id(run_id):
+    if not is_id(run_id):
         raise not_found(run_id)
     executions = federation.executions
     if (row := find_row(federation.state_table, run_id)) is not None:

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from edgetrain import keys
 from edgetrain.errors import UsageError
+from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.records import read_run_state
 from edgetrain.server.history.facts import RunFacts
@@ -43,7 +44,7 @@ def write_page(federation: Federation, run_ids: Sequence[str]) -> str:
 
 def is_training(federation: Federation, name: str) -> bool:
     """Return True for the id of a central training."""
-    return keys.is_id(name) and federation.runs.find(keys.training_file(name, keys.TRAINING_FILE)) is not None
+    return is_id(name) and federation.runs.find(keys.training_file(name, keys.TRAINING_FILE)) is not None
 
 
 def write_training_page(federation: Federation, jobs: Jobs, training_id: str) -> str:

@@ -20,8 +20,8 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.metrics import means_words
-from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.tasks.base import Task

@@ -11,7 +11,8 @@ from edgetrain.sdk.runs.inputs import CLIENTS, WantedRun
 from edgetrain.sdk.runs.records import count_clients
 from edgetrain.sdk.runs.strategies import upload_strategy
 from edgetrain.server.state.current_task import find_current_spec
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.features import Draft
 from edgetrain.storage.base import find_record
 from edgetrain.tasks.base import Task
 

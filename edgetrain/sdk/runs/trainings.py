@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain import keys
 from edgetrain.contracts import ScoredModel, TrainingInput, TrainingRecord
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
+from edgetrain.ids import is_id
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
@@ -121,7 +122,7 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
     Raises:
         TrainingNotFound: the training does not exist.
     """
-    key = keys.training_file(training_id, keys.TRAINING_FILE) if keys.is_id(training_id) else None
+    key = keys.training_file(training_id, keys.TRAINING_FILE) if is_id(training_id) else None
     record = None if key is None else find_record(trainings.runs, key, TrainingRecord)
     if record is None:
         raise TrainingNotFound(

@@ -2,8 +2,8 @@
 
 from dataclasses import asdict
 
-from edgetrain import keys
 from edgetrain.errors import RunNotFound
+from edgetrain.ids import is_id
 from edgetrain.sdk.runs.documents import FindingDocument, VerifiedRound, VerifiedRunDocument
 from edgetrain.sdk.session import Session
 from edgetrain.server.rounds.verification.verify_run import verify_run
@@ -17,9 +17,7 @@ def verify(session: Session, run_id: str, *, noise: bool) -> VerifiedRunDocument
         RunNotFound: the run does not exist, or was deleted.
     """
     federation, seeds = session.federation, None
-    refuse_deleted_run(
-        find_row(federation.state_table, run_id) if keys.is_id(run_id) else None, "recomputed", RunNotFound
-    )
+    refuse_deleted_run(find_row(federation.state_table, run_id) if is_id(run_id) else None, "recomputed", RunNotFound)
     if noise:
         from edgetrain.sdk.privacy.budgets import open_seeds
 

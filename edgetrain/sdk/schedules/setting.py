@@ -31,7 +31,7 @@ from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.live_version import find_live_version
 from edgetrain.server.state.run_context import StoredContext, site_store
 from edgetrain.server.state.schedules import allow_rollouts, summarise_schedule
-from edgetrain.server.validation.combinations import Draft
+from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.server.validation.run import CheckedRun, check_run
 from edgetrain.server.validation.run_options import name_option

@@ -18,7 +18,7 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.contracts.learners import Linear
-from edgetrain.contracts.quality import add_caveats
+from edgetrain.contracts.results import add_caveats
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
@@ -54,7 +54,8 @@ from edgetrain.server.state.current_task import has_fedsgd
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.run_history import read_run_record
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.run import check_run
 from edgetrain.server.validation.run_options import OtherRunOptions
 from edgetrain.server.validation.unused import notes_on_unused

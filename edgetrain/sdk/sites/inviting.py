@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
 
-from edgetrain import keys
 from edgetrain.clients.site.policy_file import check_epsilon
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Invitation, InvitedTask
 from edgetrain.errors import NotDeployed, UsageError
+from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.fleet.publisher import connect_publisher
@@ -90,7 +90,7 @@ def prepare_task(session: Session, task: "str | Path | Task") -> tuple[str, Invi
         build_without_import(session, name, task)
     else:
         name = read_task_name(format_task_argument(task))
-        if not keys.is_id(name):
+        if not is_id(name):
             raise UsageError(f"the task is {name!r}: expected a task's file, or a name of 1 to 64 of A-Z a-z 0-9 - _")
         build_without_import(session, format_task_argument(task))
     return name, task_for_sites(federation.data, federation.models, name)

@@ -17,6 +17,7 @@ from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import AuditRecord, Invitation, SitePolicy, SiteStep, TaskSpec
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError
+from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.clouds import choose_data_dir
 from edgetrain.sdk.sites.approvals import (
     ShownPrograms,
@@ -285,7 +286,7 @@ class Site:
             SiteInvalid: The site has no such model.
         """
         key, store = keys.own_model(self.policy.name or "", run_id), self._home.store
-        if not keys.is_id(run_id) or store.find(key) is None:
+        if not is_id(run_id) or store.find(key) is None:
             raise SiteInvalid(
                 f"the site has no own model of run {run_id!r}: expected a run in `edgetrain site log` that has ended, with ditto, "
                 "local layers, or another strategy that personalises"

@@ -8,12 +8,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain import keys
 from edgetrain.clients.site.policy_file import policy_of, read_policy
 from edgetrain.common.text.decoding import decode
 from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import SitePolicy
 from edgetrain.errors import SiteInvalid
+from edgetrain.ids import is_id
 
 HEADING: Final = (
     "# This site works only together with exactly these peers, and masks against them (`edgetrain site peers`)."
@@ -26,7 +26,7 @@ def set_peer(file: Path, name: str, key: str | None) -> None:
     Raises:
         SiteInvalid: the name or the key cannot be used, or the edit would change another setting. Nothing was changed.
     """
-    if not keys.is_id(name):
+    if not is_id(name):
         raise SiteInvalid(f"the peer is {name!r}: expected a site's name, 1 to 64 of A-Z a-z 0-9 - _")
     with _lock_policies(file.resolve().parent):
         peers = dict(read_policy(file).peers)

@@ -7,8 +7,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.errors import SiteInvalid, TaskNotFound, UsageError
+from edgetrain.ids import is_id
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Description, Invitation, SiteRow
@@ -96,7 +97,7 @@ class Sites:
             found = self._find(name)
         except SiteInvalid:
             codes = connect_publisher(self._session.connection)[1].codes
-            if not keys.is_id(name) or not codes.has_unused(name, time.time(), is_site=True):
+            if not is_id(name) or not codes.has_unused(name, time.time(), is_site=True):
                 raise
             codes.cancel(name, time.time(), is_site=True)
             self._session.reporter.note(f"Site {name} had not joined: its invitation is cancelled.")

@@ -17,7 +17,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Comparison, Verdict
+from edgetrain.contracts.verdicts import Comparison, Verdict
 from edgetrain.server.api.runs.messages import Epsilon, ShownMetric
 
 Share = Annotated[float, Field(ge=0, le=1)]

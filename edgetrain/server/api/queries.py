@@ -7,7 +7,7 @@ from pydantic import Field, WithJsonSchema
 from edgetrain import limits
 from edgetrain.contracts import Availability, Contract, Identifier
 from edgetrain.contracts.changes import POSITION
-from edgetrain.keys import ID_PATTERN
+from edgetrain.ids import ID_PATTERN
 
 TASK: Final[dict[str, Any]] = {"type": "string", "pattern": ID_PATTERN}
 VERSION: Final[dict[str, Any]] = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}

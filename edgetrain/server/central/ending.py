@@ -13,7 +13,7 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
-from edgetrain.keys import run_id_from
+from edgetrain.ids import is_id, run_id_from
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.causes import failure_of
 from edgetrain.storage.base import find_record, write_record
@@ -62,7 +62,7 @@ def fail_training(stores: RoundStores, request: FailTrainingRequest, *, clock: C
     """
     failure = failure_of(request.error, request.cause)
     training_id = training_id_of(request.execution_name, request.input)
-    if keys.is_id(training_id) and _is_its_own(stores, training_id, request.execution_arn):
+    if is_id(training_id) and _is_its_own(stores, training_id, request.execution_arn):
         end_training(stores, training_id, "FAILED", failure.cause, clock, error=failure.error)
     stores.measures.add("FailTrainingFailed", reason=failure.error)
     return failure

@@ -4,7 +4,7 @@ import time
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import PromotionFailed
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.central.ending import end_training

@@ -18,7 +18,6 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.drift import Reference
-from edgetrain.contracts.quality import lineage_of
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.models.evaluation.comparison import Decision
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
@@ -57,7 +56,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         lineage={
             **_lineage(training),
             **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
-            **lineage_of(scored.quality),
+            **(scored.quality.to_lineage() if scored.quality else {}),
         },
         golden=golden,
     )

@@ -13,7 +13,8 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
-from edgetrain.contracts.quality import Quality, add_caveats
+from edgetrain.contracts.quality import Quality
+from edgetrain.contracts.results import add_caveats
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
@@ -75,7 +76,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         by_class=measured.by_class,
         live_version=None if live is None else live.version,
         live_metrics=of_live.metrics or None,
-        live_by_class={} if isinstance(of_live, str) else of_live.by_class,
+        live_by_class=of_live.by_class,
         is_good_enough=decision.is_good_enough,
         why=decision.why,
         needs_person=decision.needs_person,

@@ -21,7 +21,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.base import LIVE_VERSION
 from edgetrain.errors import InvalidRunInput, ModelNotFound, TaskChanged, TaskNotBuilt, UsageError
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
-from edgetrain.keys import run_id_from
+from edgetrain.ids import run_id_from
 from edgetrain.server.central.gathering import AcceptedFeedback, count_training, with_feedback
 from edgetrain.server.central.instances import has_gpus
 from edgetrain.server.rounds.shared import Clock, RoundStores

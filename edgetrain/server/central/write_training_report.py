@@ -2,6 +2,7 @@
 
 from edgetrain import keys
 from edgetrain.contracts import TrainingOutcome, TrainingRecord, WriteTrainingReportRequest, WrittenReport
+from edgetrain.ids import is_id
 from edgetrain.server.central.ending import training_id_of
 from edgetrain.server.reports.page import HTML
 from edgetrain.server.reports.trainings.facts import read_training_facts
@@ -17,7 +18,7 @@ def write_training_report(stores: RoundStores, jobs: Jobs, request: WriteTrainin
     There is no report if the execution was refused before a training existed, or if its input names another execution's training.
     """
     training_id = training_id_of(request.execution_name, request.input)
-    if not keys.is_id(training_id):
+    if not is_id(training_id):
         return WrittenReport(key=None)
     for name, kind in ((keys.TRAINING_FILE, TrainingRecord), (keys.OUTCOME_FILE, TrainingOutcome)):
         if find_record(stores.runs, keys.training_file(training_id, name), kind) is None:

@@ -15,7 +15,8 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.evaluations import Evaluation
-from edgetrain.contracts.quality import RunQuality, Verdict
+from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of
 from edgetrain.server.history.rounds import RoundInProgress, RoundSummary
 from edgetrain.server.validation.validation import may_keep_best

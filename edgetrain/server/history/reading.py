@@ -21,8 +21,8 @@ from edgetrain.contracts import (
     UpdateEntry,
 )
 from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
-from edgetrain.contracts.quality import RunQuality
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation

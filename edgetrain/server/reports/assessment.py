@@ -5,7 +5,7 @@ from typing import Final
 
 from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.contracts.assessment import Assessment, WorstExample
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.server.reports import numbers, seen_images
 from edgetrain.server.reports.charts import draw_answers
 from edgetrain.server.reports.markup import Markup, element, table

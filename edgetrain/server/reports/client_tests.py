@@ -6,7 +6,7 @@ from typing import Final
 from edgetrain.common.text.figures import name_metric
 from edgetrain.contracts import MetricSpread, metric_of
 from edgetrain.contracts.assessment import ClientResult, ClientResults
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.server.history.facts import RoundFacts
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.bars import draw_shares

@@ -9,7 +9,7 @@ import numpy.typing as npt
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, ScoredModel, TaskSpec
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.results import RunQuality
 from edgetrain.federated.headers import SAFETENSORS_NAME, read_header
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.decoding import decode_row, format_input

@@ -34,8 +34,8 @@ from edgetrain.server.reports.capacity import Capacity, Training, capacity_warni
 from edgetrain.server.reports.costs import LONGEST_STEP, kept_bytes, lines_of
 from edgetrain.server.reports.forecast import Duration, Work, forecast
 from edgetrain.server.state.current_task import file_of
-from edgetrain.server.validation.combinations import Draft
-from edgetrain.server.validation.run import PlannedRun
+from edgetrain.server.validation.features import Draft
+from edgetrain.server.validation.plan import PlannedRun
 from edgetrain.server.validation.unused import notes_on_unused
 from edgetrain.storage.base import read_verified
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import SeenPicture
-from edgetrain.contracts.quality import ShownPart
+from edgetrain.contracts.results import ShownPart
 from edgetrain.server.reports import numbers
 from edgetrain.server.reports.markup import Markup, element
 from edgetrain.server.reports.sections import section

@@ -3,7 +3,8 @@
 from typing import Final
 
 from edgetrain.common.text.figures import format_percent
-from edgetrain.contracts.quality import BoxCounts, Quality, Verdict
+from edgetrain.contracts.quality import BoxCounts, Quality
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import worst_first
 from edgetrain.server.reports.assessment import assessment_tables
 from edgetrain.server.reports.markup import Markup, element, table

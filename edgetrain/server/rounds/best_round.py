@@ -6,7 +6,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, RunRecord
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.contracts.records import BestRound
+from edgetrain.contracts.round_metrics import BestRound
 from edgetrain.models.evaluation.comparison import is_worse
 from edgetrain.storage.base import ObjectStore, read_record
 

@@ -3,7 +3,7 @@
 from edgetrain import keys
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import ClosedRound, EvaluatedRound, RoundCost, RunRecord, SealedRound
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.server.history.facts import CountedRound
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.costs import dollars_of_round

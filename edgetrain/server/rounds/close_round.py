@@ -28,7 +28,7 @@ from edgetrain.contracts import (
     TileResult,
     UpdateEntry,
 )
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.learners.base import Step

@@ -26,7 +26,7 @@ from edgetrain.contracts import (
     RunRow,
 )
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.quality import RunQuality, add_caveats, add_client_results
+from edgetrain.contracts.results import RunQuality, add_caveats
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
@@ -187,7 +187,7 @@ def _record_final_quality(
     elif assessment is not None and run.is_protected:
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
     if assessment is not None:
-        assessment = add_client_results(assessment, rank_evaluations(last.clients or (reported or last).clients))
+        assessment = assessment.with_client_results(rank_evaluations(last.clients or (reported or last).clients))
         shown = drop_examples(assessment) if run.is_protected else assessment
         if run.divides_test_set:  # the rows are numbered as in the whole test set
             rows = range(index.test_examples)[TEST_HALF]

@@ -9,7 +9,7 @@ from edgetrain.contracts import Manifest, ReportedRound, RoundRequest, RunRecord
 from edgetrain.contracts.drift import EvaluationPoint
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric, metric_of
-from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights

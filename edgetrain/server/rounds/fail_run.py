@@ -5,7 +5,7 @@ from typing import Any
 
 from edgetrain.contracts import STARTED_BY, FailRunRequest, RunFailure, RunRow
 from edgetrain.errors import RunNotFound
-from edgetrain.keys import run_id_from
+from edgetrain.ids import run_id_from
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.causes import failure_of
 

@@ -21,11 +21,10 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
-from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.detectors import DOUBT_SCORE, TRAINER_MIN_SCORE
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
-from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
+from edgetrain.contracts.results import ModelResults, RunQuality
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.learners.base import StandaloneLearner
 from edgetrain.federated.learners.registry import create_learner
@@ -200,7 +199,7 @@ def _build_lineage(
     last: EvaluatedRound,
     files: Iterable[str],
     scores: Mapping[str, float],
-    quality: Quality | Assessment | None,
+    quality: ModelResults | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
     """Return the manifest's lineage: the run, data and program that made the version, its quality, and its privacy loss."""
@@ -220,7 +219,7 @@ def _build_lineage(
         **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
         **({"keep": run.input.keep} if run.input.keep == "best" else {}),
         **({TEST_PART: "half"} if run.divides_test_set else {}),
-        **lineage_of(quality),
+        **(quality.to_lineage() if quality else {}),
     }
     if privacy is None:
         return lineage

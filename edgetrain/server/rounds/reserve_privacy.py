@@ -27,7 +27,7 @@ from edgetrain.server.rounds.private_round import OpenSeedStore, read_secret
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.privacy_budgets import Describe, charged_devices, running_runs
 from edgetrain.server.state.run_history import read_index_of, read_run_record
-from edgetrain.server.validation.run import share_of_run
+from edgetrain.server.validation.plan import share_of_run
 from edgetrain.storage.base import ObjectStore, find_record, read_record, write_record
 
 SECRET_BYTES = 32

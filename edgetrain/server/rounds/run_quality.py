@@ -8,16 +8,9 @@ import numpy.typing as npt
 from edgetrain import keys, limits
 from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
-from edgetrain.contracts.quality import (
-    ChosenOn,
-    Findings,
-    Quality,
-    RunQuality,
-    Unmeasured,
-    add_caveats,
-    add_client_results,
-)
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.quality import ChosenOn, Findings, Quality, Unmeasured
+from edgetrain.contracts.results import RunQuality, add_caveats
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.models.detection.detections import Detection
@@ -67,7 +60,7 @@ def record_detector_quality(
             run, spec, *resolve_threshold(stores.models, run, reported.min_score, "test"), reported.findings
         )
         quality = with_lacking_classes(quality, run, index, spec)
-        quality = add_client_results(quality, None if run.is_protected else rank_evaluations(reported.clients))
+        quality = quality.with_client_results(None if run.is_protected else rank_evaluations(reported.clients))
         tested_by = "sites" if run.input.sites else "devices"
         write_record(stores.runs, key, RunQuality(quality=quality.model_copy(update={"tested_by": tested_by})))
 
@@ -119,7 +112,7 @@ def _measure_in_cloud(
     trained = _detect_training_sample(sessions, model, run, index, model.last.closed)
     training = None if trained is None else findings_in(*trained, labels, min_score)
     quality = _build_quality(run, model.spec, min_score, chosen_on, test, training)
-    quality = add_client_results(quality, rank_evaluations(model.last.clients))
+    quality = quality.with_client_results(rank_evaluations(model.last.clients))
     return RunQuality(
         quality=add_caveats(with_lacking_classes(quality, run, index, model.spec), list_caveats(stores, run)),
         pictures=worst_images(*detections_and_truth, labels, min_score),

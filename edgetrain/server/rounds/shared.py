@@ -17,7 +17,7 @@ from edgetrain.contracts import (
     StoredFile,
     TaskSpec,
 )
-from edgetrain.contracts.quality import Results
+from edgetrain.contracts.results import ResultsT
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated.masking.asking import MaskKeeper
@@ -99,7 +99,7 @@ def list_caveats(stores: RoundStores, run: RunRecord) -> tuple[str, ...]:
     return () if run.is_protected else read_run_index(stores, run).list_caveats(run.input.base_version)
 
 
-def with_lacking_classes(results: Results, run: RunRecord, index: DataIndex, spec: TaskSpec) -> Results:
+def with_lacking_classes(results: ResultsT, run: RunRecord, index: DataIndex, spec: TaskSpec) -> ResultsT:
     """Name the classes that a run's examples lack. The index shows those of the training only if nothing else was trained on."""
     has_other_data = run.input.devices or run.input.sites or run.input.base_version is not None
     return name_lacking_classes(results, spec.labels, () if has_other_data or run.is_protected else index.untrained)

@@ -24,6 +24,7 @@ from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTa
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import list_program_features
+from edgetrain.ids import parse_execution_number, run_id_from
 from edgetrain.models.evaluation.verdicts import read_published_result
 from edgetrain.server.rounds.budget import can_afford_round
 from edgetrain.server.rounds.deleted_inputs import check_not_deleted
@@ -49,7 +50,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     """
     if isinstance(request.input, Mapping) and STARTED_BY in request.input:
         return _continue_after_hand_over(stores, request.input, clock())
-    run_id = _parse_run_input(request.input).run_id or keys.run_id_from(request.execution_name)
+    run_id = _parse_run_input(request.input).run_id or run_id_from(request.execution_name)
     initial = None
     try:
         record = read_run_record(stores.runs, run_id)
@@ -218,7 +219,7 @@ def _take_over_run(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
     refuse_deleted_run(row, "resumed")
     if _is_complete(row, rounds) or execution_arn in (row.execution_arn, *row.earlier_executions):
         return row
-    number, owner = (keys.parse_execution_number(row.run_id, arn) for arn in (execution_arn, row.execution_arn))
+    number, owner = (parse_execution_number(row.run_id, arn) for arn in (execution_arn, row.execution_arn))
     if 0 < number < owner:  # it was stopped during this step, and the execution that resumed the run was quicker
         return row
     row = row.model_copy(update={"rounds": max(rounds, row.rounds)})

@@ -3,7 +3,7 @@
 from edgetrain import keys
 from edgetrain.contracts import WriteReportRequest, WrittenReport
 from edgetrain.errors import RunNotFound
-from edgetrain.keys import run_id_from
+from edgetrain.ids import run_id_from
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.reports.page import HTML, report
 from edgetrain.server.rounds.fail_run import resolve_run_id

@@ -4,7 +4,8 @@ import secrets
 from datetime import datetime
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts.changes import Change, ChangesDocument
 from edgetrain.storage.rows import TableRows
 
@@ -21,11 +22,13 @@ class ChangeStore:
     def put(self, change: Change) -> None:
         """Store a change, or replace it by its later state. Only refusals expire."""
         until = datetime.fromisoformat(change.at).timestamp() + limits.REFUSED_CHANGE_DAYS * 86_400
-        self._rows.put(keys.DYNAMO_CHANGES, change.id, change, expires_at=until if change.result == "refused" else None)
+        self._rows.put(
+            row_keys.DYNAMO_CHANGES, change.id, change, expires_at=until if change.result == "refused" else None
+        )
 
     def page(self, limit: int, after: str | None = None) -> ChangesDocument:
         """Return at most `limit` changes: the newest, or those that follow the position `after`."""
-        changes, last = self._rows.page(keys.DYNAMO_CHANGES, Change, limit=limit, after=after)
+        changes, last = self._rows.page(row_keys.DYNAMO_CHANGES, Change, limit=limit, after=after)
         return ChangesDocument(changes=tuple(changes), next=last)
 
 

@@ -4,7 +4,7 @@ import base64
 import json
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import (
     AnsweredRound,
     Contract,
@@ -72,7 +72,7 @@ PURPOSE: Final = {"purpose": "edgetrain mask keeper"}
 
 def read_private_key(rows: TableRows, kms: Any, key_id: str, fresh: bytes) -> bytes:
     """Return the keeper's private key, which is `fresh` if it has none yet. KMS decrypts it only for the keeper's role."""
-    partition, sort = keys.KEEPER_KEY
+    partition, sort = row_keys.KEEPER_KEY
     with translated("the mask keeper's key"):
         row = rows.get(partition, sort, SealedKey)
         if row is None:
@@ -92,5 +92,5 @@ class KeptAnswers:
 
     def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
         """See `AnsweredRounds`."""
-        partition, sort = keys.keeper_round(question.nonce, question.run_id, question.round)
+        partition, sort = row_keys.keeper_round(question.nonce, question.run_id, question.round)
         return self._rows.claim(partition, sort, row)

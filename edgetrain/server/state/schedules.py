@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from edgetrain import keys, limits
+from edgetrain.common import row_keys
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time
 from edgetrain.storage.base import ObjectStore
@@ -33,12 +34,12 @@ class ScheduleStore:
 
     def schedules(self, task: str | None = None) -> list[TaskSchedule]:
         """Return the schedules of a task, or of all tasks."""
-        prefix = "" if task is None else keys.dynamo_task_entry(task, "")
-        return [*self.rows.all(keys.DYNAMO_SCHEDULES, TaskSchedule, prefix)]
+        prefix = "" if task is None else row_keys.dynamo_task_entry(task, "")
+        return [*self.rows.all(row_keys.DYNAMO_SCHEDULES, TaskSchedule, prefix)]
 
     def change(self, task: str, name: str, change: Callable[[TaskSchedule | None], TaskSchedule]) -> TaskSchedule:
         """Replace a schedule by the result of `change`, as `TableRows.change` does."""
-        return self.rows.change(keys.DYNAMO_SCHEDULES, keys.dynamo_task_entry(task, name), TaskSchedule, change)
+        return self.rows.change(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_task_entry(task, name), TaskSchedule, change)
 
     def replace(self, schedule: TaskSchedule, **fields: Any) -> TaskSchedule | None:
         """Change fields of a schedule, and return the new row; None if it was changed or deleted since it was read."""
@@ -62,9 +63,9 @@ class ScheduleStore:
 
     def delete(self, schedule: TaskSchedule) -> None:
         """Delete a schedule unless it has changed since it was read. Its attempts stay, and count against later budgets."""
-        key = keys.dynamo_task_entry(schedule.task, schedule.name)
-        self.rows.delete(keys.DYNAMO_SCHEDULES, key, known=schedule)
-        self.rows.delete(keys.DYNAMO_APPOINTMENTS, key)
+        key = row_keys.dynamo_task_entry(schedule.task, schedule.name)
+        self.rows.delete(row_keys.DYNAMO_SCHEDULES, key, known=schedule)
+        self.rows.delete(row_keys.DYNAMO_APPOINTMENTS, key)
 
     def keep_appointment(self, schedule: TaskSchedule, now: datetime) -> None:
         """Tell the task's devices to be awake during the schedule's current attempt, or else for its next one."""
@@ -73,20 +74,20 @@ class ScheduleStore:
         at = now if schedule.current is not None else max(now, datetime.fromisoformat(schedule.next_at))
         begins_at, ends_at = at.timestamp() - APPOINTMENT_LEAD_SECONDS, at.timestamp() + APPOINTMENT_SECONDS
         row = Appointment(task=schedule.task, begins_at=begins_at, ends_at=ends_at)
-        key = keys.dynamo_task_entry(schedule.task, schedule.name)
-        self.rows.put(keys.DYNAMO_APPOINTMENTS, key, row, expires_at=ends_at)
+        key = row_keys.dynamo_task_entry(schedule.task, schedule.name)
+        self.rows.put(row_keys.DYNAMO_APPOINTMENTS, key, row, expires_at=ends_at)
 
     def add_attempt(self, schedule: TaskSchedule, attempt: Attempt, now: datetime) -> None:
         """Record an attempt that has ended, unless it is recorded already. One that counts against a budget never expires."""
         expires_at = None
         if not (attempt.dollars or attempt.epsilon or attempt.version):
             expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
-        partition, key = keys.dynamo_attempts(attempt.task), keys.dynamo_point(attempt.due_at, attempt.id)
+        partition, key = row_keys.dynamo_attempts(attempt.task), row_keys.dynamo_point(attempt.due_at, attempt.id)
         self.rows.add(partition, key, attempt.replace(ended_at=format_time(now)), expires_at=expires_at)
 
     def attempts(self, task: str) -> list[Attempt]:
         """Return the ended attempts of all schedules that a task has had, newest first."""
-        return [*self.rows.all(keys.dynamo_attempts(task), Attempt)][::-1]
+        return [*self.rows.all(row_keys.dynamo_attempts(task), Attempt)][::-1]
 
     def entries(self, now: datetime, task: str | None = None) -> list[ScheduleEntry]:
         """Return the schedules of a task, or of all tasks, with their spending and their latest attempts."""

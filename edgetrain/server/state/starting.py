@@ -1,6 +1,6 @@
 """Start and resume runs. A call for a run that is in progress joins it.
 
-A run's executions are numbered (`keys.name_execution`). Step Functions uses a name for only one execution, and answers a second start with
+A run's executions are numbered (`name_execution`). Step Functions uses a name for only one execution, and answers a second start with
 the same name and input with the first one. So if two callers start or resume a run at the same time, one starts it and the other joins.
 """
 
@@ -14,6 +14,7 @@ from typing import Any, Literal, NamedTuple, Protocol
 from edgetrain import keys
 from edgetrain.contracts import RunInput, RunRecord, RunRow
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, TransientError, UsageError
+from edgetrain.ids import is_id, name_execution, parse_execution_number
 from edgetrain.server.state.run_history import RunState, find_row, not_found, refuse_deleted_run, settled
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.server.validation.inputs import parse_input
@@ -91,7 +92,7 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
         RunNotFound: there is no such run.
         UsageError: it has as many rounds already.
     """
-    if not keys.is_id(run_id):
+    if not is_id(run_id):
         raise not_found(run_id)
     if (record := find_record(access.runs, keys.run_record(run_id), RunRecord)) is not None:
         # Without fields that the record lacks: functions deployed by an earlier version would refuse them.
@@ -117,7 +118,7 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
 
 def _find_unrecorded_rounds(executions: Executions, row: RunRow) -> int | None:
     """Return the larger total of rounds with which a run was resumed, if StartRun has neither recorded nor refused it."""
-    if not keys.parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
+    if not parse_execution_number(row.run_id, row.execution_arn):  # the numbered ones may be older
         return None
     latest = find_latest_execution(executions, row.run_id, after=row.execution_arn)
     if latest is None or latest.execution.status == "FAILED" or latest.input.rounds <= row.rounds:
@@ -186,8 +187,8 @@ def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str = "
 
 def _list_names(run_id: str, after: str) -> Iterator[str]:
     """Yield, without end, the names for a run's executions that follow the one with the ARN `after`."""
-    for number in itertools.count(keys.parse_execution_number(run_id, after) + 1):
-        yield keys.name_execution(run_id, number)
+    for number in itertools.count(parse_execution_number(run_id, after) + 1):
+        yield name_execution(run_id, number)
 
 
 def _parse_own_input(execution: Execution, name: str, run_id: str) -> RunInput | None:

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Protocol
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import PrivacyBudget, Receipt, Refusal, RunRow
 from edgetrain.errors import RunNotFound, UpdateLate
 from edgetrain.storage.rows import ABSENT, TableRows, row_key
@@ -104,19 +104,19 @@ class DynamoStateTable:
 
     def create_run(self, row: RunRow) -> RunRow:
         """See `StateTable`."""
-        return row if self._rows.add(keys.DYNAMO_RUNS, row.run_id, row) else self.run(row.run_id)
+        return row if self._rows.add(row_keys.DYNAMO_RUNS, row.run_id, row) else self.run(row.run_id)
 
     def run(self, run_id: str) -> RunRow:
         """See `StateTable`."""
-        return _there(run_id, self._rows.get(keys.DYNAMO_RUNS, run_id, RunRow))
+        return _there(run_id, self._rows.get(row_keys.DYNAMO_RUNS, run_id, RunRow))
 
     def change_run(self, run_id: str, change: Callable[[RunRow], RunRow]) -> RunRow:
         """See `StateTable`."""
-        return self._rows.change(keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_there(run_id, row)))
+        return self._rows.change(row_keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_there(run_id, row)))
 
     def runs(self) -> list[RunRow]:
         """See `StateTable`."""
-        rows = self._rows.all(keys.DYNAMO_RUNS, RunRow)
+        rows = self._rows.all(row_keys.DYNAMO_RUNS, RunRow)
         return sorted(rows, key=lambda row: (row.created_at, row.run_id), reverse=True)
 
     # --- rounds
@@ -154,24 +154,24 @@ class DynamoStateTable:
         Receipts thus share no item. Transactions that all checked one seal would cancel one another.
         """
         self._rows.block([_receipt_key(run_id, round_number, client) for client in missing])
-        self._rows.put_item(row_key(keys.dynamo_round(run_id, round_number), keys.DYNAMO_SEAL))
+        self._rows.put_item(row_key(row_keys.dynamo_round(run_id, round_number), row_keys.DYNAMO_SEAL))
 
     def is_sealed(self, run_id: str, round_number: int) -> bool:
         """See `StateTable`."""
-        return self._rows.item(keys.dynamo_round(run_id, round_number), keys.DYNAMO_SEAL) is not None
+        return self._rows.item(row_keys.dynamo_round(run_id, round_number), row_keys.DYNAMO_SEAL) is not None
 
     # --- versions
 
     def claim_version(self, task: str, run_id: str) -> int:
         """See `StateTable`. If two runs publish at the same time, only one gets the number, and the other takes the next."""
-        partition = keys.dynamo_model(task)
+        partition = row_keys.dynamo_model(task)
         while True:
             taken = self._versions(partition)
             mine = next((number for number, owner in taken.items() if owner == run_id), None)
             if mine is not None:
                 return mine
             number = max(taken, default=0) + 1
-            item = {**row_key(partition, f"{keys.DYNAMO_VERSION}{number:06d}"), "run_id": {"S": run_id}}
+            item = {**row_key(partition, f"{row_keys.DYNAMO_VERSION}{number:06d}"), "run_id": {"S": run_id}}
             if self._rows.put_item(item, ConditionExpression=ABSENT):
                 return number
 
@@ -179,17 +179,17 @@ class DynamoStateTable:
 
     def privacy_budget(self, task: str) -> PrivacyBudget:
         """See `StateTable`."""
-        return self._rows.get(keys.DYNAMO_PRIVACY, task, PrivacyBudget) or PrivacyBudget(task=task)
+        return self._rows.get(row_keys.DYNAMO_PRIVACY, task, PrivacyBudget) or PrivacyBudget(task=task)
 
     def change_privacy_budget(self, task: str, change: Callable[[PrivacyBudget], PrivacyBudget]) -> PrivacyBudget:
         """See `StateTable`."""
         return self._rows.change(
-            keys.DYNAMO_PRIVACY, task, PrivacyBudget, lambda row: change(row or PrivacyBudget(task=task))
+            row_keys.DYNAMO_PRIVACY, task, PrivacyBudget, lambda row: change(row or PrivacyBudget(task=task))
         )
 
     def _versions(self, partition: str) -> dict[int, str]:
-        items = self._rows.items(partition, keys.DYNAMO_VERSION)
-        return {int(item["SK"]["S"].removeprefix(keys.DYNAMO_VERSION)): item["run_id"]["S"] for item in items}
+        items = self._rows.items(partition, row_keys.DYNAMO_VERSION)
+        return {int(item["SK"]["S"].removeprefix(row_keys.DYNAMO_VERSION)): item["run_id"]["S"] for item in items}
 
 
 def _there(run_id: str, row: RunRow | None) -> RunRow:
@@ -199,8 +199,8 @@ def _there(run_id: str, row: RunRow | None) -> RunRow:
 
 
 def _receipt_key(run_id: str, round_number: int, client: str) -> tuple[str, str]:
-    return keys.dynamo_client(run_id, client), keys.dynamo_receipt(round_number)
+    return row_keys.dynamo_client(run_id, client), row_keys.dynamo_receipt(round_number)
 
 
 def _refusal_key(run_id: str, round_number: int, client: str) -> tuple[str, str]:
-    return keys.dynamo_client(run_id, client), keys.dynamo_refusal(round_number)
+    return row_keys.dynamo_client(run_id, client), row_keys.dynamo_refusal(round_number)

@@ -5,7 +5,7 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord
-from edgetrain.contracts.records import VersionAccess
+from edgetrain.contracts.versions import VersionAccess
 from edgetrain.errors import ObjectNotFound
 from edgetrain.storage.base import Record, parse_record
 

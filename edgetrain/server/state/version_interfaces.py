@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.contracts.predictions import ModelInterface
-from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.models.evaluation.interface_changes import describe_change
 from edgetrain.models.inference.interfaces import describe_interface, read_served_interface

@@ -7,7 +7,9 @@ from edgetrain.contracts import CUSTOM_STRATEGY, WITH_CLIENT_SIDE, ClientHalf, C
 from edgetrain.contracts.tunable import convert_values
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
 from edgetrain.federated.privacy.example_settings import apply_example_privacy
-from edgetrain.server.validation.combinations import SHARED_MOMENTS, Draft, check_combinations, has_room_for, name_of
+from edgetrain.server.validation.combinations import check_combinations, has_room_for
+from edgetrain.server.validation.conflicts import name_of
+from edgetrain.server.validation.features import SHARED_MOMENTS, Draft
 from edgetrain.server.validation.trainers import check_corrections, check_optimizer
 
 #: The clients' `proximal_mu` with `fedprox`, unless the input or the task has one.

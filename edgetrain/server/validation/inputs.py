@@ -17,8 +17,9 @@ from edgetrain.federated.tolerance import (
     UPDATES_PER_BYZANTINE_CLIENT,
     convert_share_to_count,
 )
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.evaluations import check_evaluation_input
+from edgetrain.server.validation.features import Draft
 
 Input = TypeVar("Input", bound=Contract)
 #: Below this, a float represents every integer.

@@ -33,7 +33,8 @@ from edgetrain.federated.privacy.site_budgets import (
     list_measurement_steps,
 )
 from edgetrain.server.validation.client_settings import merged_settings
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_input
 
 Declared = Mapping[str, SiteDeclaration]

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from edgetrain.contracts import RunInput
-from edgetrain.server.validation.combinations import SIMULATION, Draft, Feature
+from edgetrain.server.validation.features import SIMULATION, Draft, Feature
 from edgetrain.server.validation.run_options import FLAGS
 
 

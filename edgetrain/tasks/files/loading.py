@@ -16,9 +16,9 @@ from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, ClientSettings, Tas
 from edgetrain.contracts.learners import LearnerSettings, Linear, Trees
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
+from edgetrain.ids import ID_PATTERN
 from edgetrain.inputs import Images
 from edgetrain.inputs.base import InputSettings
-from edgetrain.keys import ID_PATTERN
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.class_weights import class_weight_of

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import UsageError
-from edgetrain.keys import checked_id
+from edgetrain.ids import checked_id
 from edgetrain.tasks.files import starter
 from edgetrain.tasks.registry import check_name_is_free
 

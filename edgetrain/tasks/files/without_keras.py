@@ -13,7 +13,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.text.python_sources import content_of, read_sources, tree_of
-from edgetrain.keys import is_id
+from edgetrain.ids import is_id
 from edgetrain.models.runtime.trainers.calls import seeded
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.calls import load_examples

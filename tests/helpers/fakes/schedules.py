@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import (
     ClosedRound,
     EvaluatedRound,
@@ -90,7 +91,7 @@ class Scheduled:
 
     def join(self, name: str, declared: dict[str, Any] | None = None) -> None:
         row = SiteRow(name=name, device=name, account=None, tasks=("toy",), wake=None, joined_at="", declared=declared)
-        self.rows.put(keys.DYNAMO_SITES, name, row)
+        self.rows.put(row_keys.DYNAMO_SITES, name, row)
 
     def publish(self, model: str = keys.MODEL_FILE, **lineage: Any) -> Manifest:
         version, files = len(self.versions) + 1, []

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.cloud.logs import DESCRIPTION
 from edgetrain.sdk.deployment import Deployment
@@ -65,7 +66,9 @@ def read_everything(cloud: Cloud) -> dict:
     buckets = [s3.list_object_versions(Bucket=bucket["Name"]) for bucket in s3.list_buckets()["Buckets"]]
     return {
         "rows": {
-            str(row) for row in rows if row["PK"]["S"] not in (keys.DYNAMO_CHANGES, keys.DYNAMO_NAMES_PROGRESS[0])
+            str(row)
+            for row in rows
+            if row["PK"]["S"] not in (row_keys.DYNAMO_CHANGES, row_keys.DYNAMO_NAMES_PROGRESS[0])
         },
         "objects": [(bucket.get("Versions"), bucket.get("DeleteMarkers")) for bucket in buckets],
         "users": accounts.list_users(sign_in),

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.server.api.rounds.contributions import Rounds
@@ -145,6 +145,6 @@ def test_pages_of_tickets_have_each_once(cloud: Cloud, run: str) -> None:
     for client in CLIENTS[:3]:
         cloud.federation.tickets.add_ticket(run, 1, client, TicketRow(client=client, kind="device", given_at=0))
     rows = TableRows(cloud.connection.client("dynamodb"), cloud.federation.outputs.ledger_table)
-    first, after = rows.page(keys.dynamo_tickets(run, 1), TicketRow, limit=2)
-    second, end = rows.page(keys.dynamo_tickets(run, 1), TicketRow, limit=2, after=after)
+    first, after = rows.page(row_keys.dynamo_tickets(run, 1), TicketRow, limit=2)
+    second, end = rows.page(row_keys.dynamo_tickets(run, 1), TicketRow, limit=2, after=after)
     assert ([row.client for row in first + second], end) == (CLIENTS[:3], None)

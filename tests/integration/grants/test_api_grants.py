@@ -19,6 +19,7 @@ from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.http import UrllibHttp
 from edgetrain.clients.device.queue import Sighting
+from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.common.reporter import SILENT
 from edgetrain.contracts import WAKE_PREFIX, DeviceReport, SiteAnswer, SiteDeclaration, SiteResult, VersionFailure
@@ -85,7 +86,7 @@ class Callers:
             TableName=table,
             ProjectionExpression="PK, SK",
             FilterExpression="begins_with(PK, :person)",
-            ExpressionAttributeValues={":person": {"S": keys.dynamo_person("")}},
+            ExpressionAttributeValues={":person": {"S": row_keys.dynamo_person("")}},
         )
         for key in pages.search("Items"):
             dynamodb.delete_item(TableName=table, Key=key)
@@ -320,7 +321,7 @@ def of_the_api(statement: Statement) -> bool:
         statement.actions == ("dynamodb:Query",) and "GetNextTask" in statement.role and "TICKETS" in statement.text
     )
     # Only a fleet that is large enough to sleep reads appointments (tests/unit/server/api/test_pace.py).
-    is_used &= not (statement.actions == ("dynamodb:Query",) and keys.DYNAMO_APPOINTMENTS in statement.text)
+    is_used &= not (statement.actions == ("dynamodb:Query",) and row_keys.DYNAMO_APPOINTMENTS in statement.text)
     # Only the download of a federated version reads its run (tests/integration/serving/test_main_path.py).
     is_used &= not ("DownloadModel" in statement.role and "run.json" in statement.text)
     return statement.role.startswith("EdgetrainEdge") and of_a_route and is_used

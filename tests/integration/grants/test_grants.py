@@ -8,6 +8,7 @@ from typing import Final
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import WAKE_PREFIX
 from tests.helpers.cloud.granted import NAME, Granted, comes_to_its_end
 from tests.helpers.cloud.roles import KNOWN, Statement, chosen, is_by_a_service, needed, short
@@ -36,7 +37,9 @@ def of_the_federation(statement: Statement) -> bool:
         and not any(name in statement.role for name in ("FailRun", "Noise", "ReservePrivacy", "PromoteResult"))
         and not statement.policy.startswith("Masks")
         and (keys.STATES_PREFIX not in statement.text or "datasets/" in statement.text)
-        and not any(name in statement.text for name in (keys.DYNAMO_SITES, keys.dynamo_site_work("*"), WAKE_PREFIX))
+        and not any(
+            name in statement.text for name in (row_keys.DYNAMO_SITES, row_keys.dynamo_site_work("*"), WAKE_PREFIX)
+        )
         # Only runs without rounds need these.
         and not (
             "EvaluateModel" in statement.role
@@ -44,7 +47,7 @@ def of_the_federation(statement: Statement) -> bool:
         )
         # These two look for sleeping devices only before an evaluation on devices.
         and not (
-            keys.DYNAMO_POLLERS in statement.text
+            row_keys.DYNAMO_POLLERS in statement.text
             and any(name in statement.role for name in ("StartRun", "EvaluateModel"))
         )
     )

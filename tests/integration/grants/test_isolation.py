@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import Cohort
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.storage.base import read_record
@@ -96,8 +97,8 @@ def tries(played: Player, cohort: Cohort, client: str, run: str = RUN) -> dict[s
     member = cohort.member(client)
     assert member is not None
     update = {"Bucket": outputs.runs_bucket, "Key": keys.update(run, 1, client)}
-    row = {"PK": {"S": keys.dynamo_client(run, client)}, "SK": {"S": keys.dynamo_receipt(1)}}
-    seal = {"PK": {"S": keys.dynamo_round(run, 1)}, "SK": {"S": keys.DYNAMO_SEAL}}
+    row = {"PK": {"S": row_keys.dynamo_client(run, client)}, "SK": {"S": row_keys.dynamo_receipt(1)}}
+    seal = {"PK": {"S": row_keys.dynamo_round(run, 1)}, "SK": {"S": row_keys.DYNAMO_SEAL}}
     table = {"TableName": outputs.ledger_table}
     return {
         "read its data": ("s3", "get_object", {"Bucket": outputs.data_bucket, "Key": member.key}),

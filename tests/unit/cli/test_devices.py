@@ -17,6 +17,7 @@ from edgetrain.cli import confirming, console
 from edgetrain.clients.device import starting
 from edgetrain.clients.device.keeping import KeepOptions
 from edgetrain.clients.device.terms import terms_of_options
+from edgetrain.common import row_keys
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import Availability, CheckIn
@@ -471,7 +472,7 @@ def test_counts_leave_with_the_option_and_are_in_the_policys_log(edgetrain_, clo
     (policy := tmp_path / "site.toml").write_text(COUNTING)
     for options, parts in (((), 0), (("--share-counts", "--policy", str(policy)), 1)):
         ran = edgetrain_("device", "run", "--input", "-", "--once", *options, stdin="Heat,Line,Age\n" + "1,A,3\n" * 500)
-        assert (ran.code, len(cloud.table.rows.get(keys.DYNAMO_COUNTS, ()))) == (0, parts)
+        assert (ran.code, len(cloud.table.rows.get(row_keys.DYNAMO_COUNTS, ()))) == (0, parts)
     assert (
         "sent: counts of 500 answers of objects, version 1" in edgetrain_("site", "log", "--policy", str(policy)).stdout
     )

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edgetrain import keys
 from edgetrain.datasets.owners import client_id, client_ids
+from edgetrain.ids import is_id
 
 
 @pytest.mark.parametrize(
@@ -46,5 +46,5 @@ def test_names_in_any_script_have_different_ids_whoever_else_there_is():
 @pytest.mark.slow
 @given(st.text(st.characters(), max_size=90))
 def test_every_name_has_a_valid_id_which_is_its_own_id(name):
-    assert keys.is_id(client_id(name))
+    assert is_id(client_id(name))
     assert client_id(client_id(name)) == client_id(name)

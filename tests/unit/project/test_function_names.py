@@ -4,7 +4,7 @@ import re
 
 from tests.helpers.project import ROOT
 
-PACKAGES = ("datasets", "device", "sdk", "tables")
+PACKAGES = ("clients/device", "datasets", "inputs/tables", "sdk")
 #: A property is a value, and may be named like one.
 FUNCTION = re.compile(r"(?<!property\n)^ *(?:async )?def (\w+)", re.MULTILINE)
 VAGUE = re.compile(
@@ -15,16 +15,15 @@ VAGUE = re.compile(
 EXCEPTIONS = {
     # The Python API reaches these, or a notebook has shown them.
     "sdk/cloud/connection.py": {"embedded"},
-    "sdk/data/options.py": {"given"},
-    "sdk/deployment.py": {"training"},
+    "datasets/options.py": {"given"},
+    "sdk/runs/methods.py": {"training"},
     "sdk/detection/boxes.py": {"annotated", "detected"},
     "sdk/feedback/documents.py": {"of"},
     "sdk/models/documents.py": {"of"},
-    "sdk/reporter.py": {"counting"},
     "sdk/runs/trainings.py": {"ended"},
-    "tables/columns.py": {"encoded", "of_json"},
+    "inputs/tables/columns.py": {"encoded", "of_json"},
     # It overrides a method of another package.
-    "device/ledger.py": {"spent"},
+    "clients/device/ledger.py": {"spent"},
 }
 
 

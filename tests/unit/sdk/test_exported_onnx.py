@@ -32,7 +32,8 @@ from edgetrain.sdk.models.exports import open_exporter
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.server.api.models.catalogue import Catalogue
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.features import Draft
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
 from training_jobs.serve.pool import load_pool

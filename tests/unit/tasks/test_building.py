@@ -15,6 +15,7 @@ from edgetrain.common.installation import install_command
 from edgetrain.contracts import DetectorSpec, TaskSpec, TensorSpec
 from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
 from edgetrain.federated import weights
+from edgetrain.ids import checked_id
 from edgetrain.models.runtime.litert_engine import LiteRTEngine
 from edgetrain.models.runtime.native.engine import NativeEngine
 from edgetrain.models.runtime.native.library import load_library
@@ -67,7 +68,7 @@ def test_a_build_is_a_program_with_its_weights_and_task_json(digits_program):
     assert (built.task, built.model) == ("digits", "cnn")
     assert set(built.files) == {keys.PROGRAM_FILE, keys.WEIGHTS_FILE, keys.SPEC_FILE, keys.TEMPLATE_FILE}
     assert TaskSpec.model_validate_json(built.files[keys.SPEC_FILE]) == built.spec
-    assert keys.checked_id(built.program_id, "program") == built.program_id
+    assert checked_id(built.program_id, "program") == built.program_id
     initial = weights.decode(built.files[keys.WEIGHTS_FILE])
     assert [(name, array.shape) for name, array in initial.items()] == [(w.name, w.shape) for w in built.spec.weights]
     assert all(np.isfinite(array).all() for array in initial.values())

@@ -111,7 +111,7 @@ export function wholeNumber(value: number, min: number, max: number): HTMLInputE
   return make("input", { type: "number", required: true, min: String(min), max: String(max), value: String(value) });
 }
 
-/** Create a field for the name of a run, a device or a site (`ID_PATTERN` in `edgetrain/keys.py`). */
+/** Create a field for the name of a run, a device or a site (`ID_PATTERN` in `edgetrain/ids.py`). */
 export function nameField(required: boolean): HTMLInputElement {
   const [pattern, title] = [
     "[A-Za-z0-9][A-Za-z0-9_\\-]{0,63}",

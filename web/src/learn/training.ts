@@ -13,7 +13,7 @@ import type { Ticket } from "./ticket";
 
 /** Number of bars in a tensor's histogram. */
 export const BARS = 15;
-/** Prefix of the tensors with Adam's second moments (`MOMENTS` in `edgetrain/contracts/tasks.py`). */
+/** Prefix of the tensors with Adam's second moments (`MOMENTS` in `edgetrain/contracts/training_settings.py`). */
 const MOMENTS = "adam//";
 /** Statistics have the magnitude of the data, and may exceed the bound of weights by this factor (`edgetrain/federated/sums/large_numbers.py`). */
 const SUMMED = 2 ** 50;

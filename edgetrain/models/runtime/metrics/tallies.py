@@ -21,7 +21,7 @@ from edgetrain.common.client_results import rank_evaluations
 from edgetrain.contracts import ClientEvaluation, TaskSpec, trainers
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
-from edgetrain.contracts.quality import Findings, add_client_results
+from edgetrain.contracts.quality import Findings
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.findings import findings_of
 from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
@@ -260,7 +260,7 @@ def assess_client_tallies(spec: TaskSpec, tallies: Mapping[str, Tally]) -> Asses
         if examples_of(tally)
     ]
     together = assess_tally(spec, np.sum([*tallies.values()], axis=0), detailed=True)
-    return add_client_results(together, rank_evaluations(evaluations))
+    return together.with_client_results(rank_evaluations(evaluations))
 
 
 def assess_on(

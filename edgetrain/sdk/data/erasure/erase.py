@@ -8,6 +8,7 @@ from edgetrain.contracts import AT_SITES, RunRecord, RunRow, TrainingOutcome, Tr
 from edgetrain.datasets.owners import client_id
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.ids import is_id
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.erasure.examples import delete_examples, delete_notes, own_keys, read_indexes, retire_datasets
 from edgetrain.sdk.data.erasure.results import erase_run_results, erase_training_results
@@ -72,7 +73,7 @@ def erase_client(
 
 def _check_known(federation: Federation, task: str, client: str) -> None:
     data = federation.data
-    if not keys.is_id(client) or not (
+    if not is_id(client) or not (
         own_keys(data, task, client)
         or any(client in index.erased or has_client(data, index, client) for index in read_indexes(data, task))
         or federation.tickets.checked_in(task, client) is not None
@@ -81,7 +82,7 @@ def _check_known(federation: Federation, task: str, client: str) -> None:
         or any(has_updates(federation.runs, row.run_id, client) for row in _list_runs(federation, task))
     ):
         # The name is not taken for its id: in data of earlier versions that id may be another client's.
-        hint = "" if keys.is_id(client) else f" (an import gives this name the id {client_id(client)})"
+        hint = "" if is_id(client) else f" (an import gives this name the id {client_id(client)})"
         raise DataNotFound(
             f"task {task!r} has no client {client!r}{hint}: expected a name that `edgetrain data import` listed, or the id of a device or "
             "browser from the column `client` of `edgetrain devices clients`"

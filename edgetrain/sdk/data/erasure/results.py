@@ -2,7 +2,7 @@
 
 from edgetrain import keys
 from edgetrain.contracts import Contract, ScoredModel
-from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.storage.base import ObjectStore, find_record, write_record

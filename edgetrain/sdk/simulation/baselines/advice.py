@@ -13,7 +13,7 @@ from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.with_trees import choose_trees_file, find_label_column, is_generated
-from edgetrain.keys import is_id
+from edgetrain.ids import is_id
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.validation.run_options import OPTIONS
 from edgetrain.tasks.base import Task

@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Rows
 from edgetrain.contracts.changes import ChangesDocument
 from edgetrain.server.api import queries
@@ -21,7 +22,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         query=queries.ChangesQuery,
         # The only function that reads the record. It cannot write it.
         function=Function(
-            access=Access(state_table=(Rows(actions=("Query",), partitions=(keys.DYNAMO_CHANGES,)),)),
+            access=Access(state_table=(Rows(actions=("Query",), partitions=(row_keys.DYNAMO_CHANGES,)),)),
             variables=(STATE_TABLE,),
             rate=limits.OPERATOR_RATE,
             burst=limits.OPERATOR_BURST,

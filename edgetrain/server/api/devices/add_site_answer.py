@@ -6,7 +6,8 @@ import hashlib
 import hmac
 from functools import partial
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import OpenRound, Refusal, SiteAnswer, SiteJob, TicketRow, UpdateOffer, UpdateReply, Upload
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import changing, check_not_suspended, site_of
@@ -82,7 +83,9 @@ def _count(
         if isinstance(verdict, Refusal)
         else {"state": "COUNTED", "receipt": verdict}
     )
-    row = rounds.tickets.add_ticket(opened.run_id, opened.round, keys.site_ticket(site), row.model_copy(update=fields))
+    row = rounds.tickets.add_ticket(
+        opened.run_id, opened.round, row_keys.site_ticket(site), row.model_copy(update=fields)
+    )
     if row.refusal is not None:
         raise refused(row.refusal)
     return UpdateReply(counted=True)

@@ -3,8 +3,9 @@
 from dataclasses import replace
 from typing import Any, Final
 
-from edgetrain import contracts, keys, limits
+from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.server.api import messages, queries
 from edgetrain.server.api.http import OF_SITES
@@ -68,9 +69,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 state_table=(
                     Rows(
                         actions=("GetItem", "PutItem"),
-                        partitions=(keys.DYNAMO_ENROLMENTS, keys.DYNAMO_DEVICES, keys.DYNAMO_SITES),
+                        partitions=(row_keys.DYNAMO_ENROLMENTS, row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SITES),
                     ),
-                    Rows(actions=("PutItem",), partitions=(keys.DYNAMO_DEVICE_NAMES,)),
+                    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_DEVICE_NAMES,)),
                     CHOOSES_CODES,
                 )
             ),
@@ -109,7 +110,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             is_traced=False,
             access=Access(
                 models=Objects(reads=(patterns.MODELS,)),
-                state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)), *PACES),
+                state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)), *PACES),
             ),
             rate=limits.DEVICE_RATE,
             burst=limits.DEVICE_BURST,
@@ -131,10 +132,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(
-                    Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_ROLLOUTS,)),
-                    Rows(actions=("PutItem",), partitions=(keys.DYNAMO_REPORTS, keys.DYNAMO_COUNTS)),
+                    Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
+                    Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_COUNTS)),
                     SPENDS,
-                    Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_failures("*", "*"),)),
+                    Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_failures("*", "*"),)),
                 )
             ),
             rate=limits.DEVICE_RATE,
@@ -157,7 +158,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             access=Access(
                 data=Objects(reads=(patterns.FEEDBACK,), writes=(patterns.FEEDBACK,)),
                 models=Objects(reads=LABELS),
-                state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.dynamo_feedback("*"),)), SPENDS),
+                state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.dynamo_feedback("*"),)), SPENDS),
             ),
             rate=limits.DEVICE_RATE,
             burst=limits.DEVICE_BURST,
@@ -231,7 +232,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         records=CLIENTS_WORK,
         function=Function(
             variables=(DATA, STATE_TABLE),
-            access=Access(state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_SITES,)), SPENDS)),
+            access=Access(
+                state_table=(Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_SITES,)), SPENDS)
+            ),
         ),
     ),
     "RemoveSite": ApiRoute(
@@ -246,7 +249,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             variables=(DATA, STATE_TABLE),
             access=Access(
                 state_table=(
-                    Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_SITES, keys.DYNAMO_DEVICES)),
+                    Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_SITES, row_keys.DYNAMO_DEVICES)),
                     Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(patterns.SITE_WORK,)),
                     SPENDS,
                 )

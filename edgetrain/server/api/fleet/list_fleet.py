@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.errors import RequestRefused
 from edgetrain.server.api.callers import check_operator
 from edgetrain.server.api.fleet.members import Fleet
@@ -11,7 +11,7 @@ from edgetrain.server.api.http import Request, Response, fresh, read_query, show
 from edgetrain.server.api.queries import DevicesQuery, FleetQuery
 
 #: What separates name and id in a sort key, and in `next`, where it needs no escape.
-IN_KEY, IN_URL = keys.dynamo_device_name("", ""), "~"
+IN_KEY, IN_URL = row_keys.dynamo_device_name("", ""), "~"
 
 
 def list_devices(fleet: Fleet, request: Request) -> Response:

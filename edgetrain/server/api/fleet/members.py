@@ -7,7 +7,7 @@ from functools import partial
 from itertools import chain, groupby, islice
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, Rollout, SiteJob, SiteRow
 from edgetrain.contracts.drift import SourceRow
 from edgetrain.contracts.sites.at_operator import SiteVisit
@@ -15,6 +15,7 @@ from edgetrain.errors import RequestRefused
 from edgetrain.federated.fleet.health import assess_health
 from edgetrain.federated.fleet.rollouts import renumber_failure
 from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
+from edgetrain.ids import is_id
 from edgetrain.server.api.fleet.messages import (
     DeviceEntry,
     DeviceModelEntry,
@@ -48,7 +49,7 @@ class Fleet:
         Raises:
             RequestRefused: no device has this id.
         """
-        row = self.devices.device(device) if keys.is_id(device) else None
+        row = self.devices.device(device) if is_id(device) else None
         if row is None or row.is_site:
             raise RequestRefused(f"there is no device with the id {shown(device)}", code="device_not_found")
         return row
@@ -59,7 +60,7 @@ class Fleet:
         Raises:
             RequestRefused: no site has this name.
         """
-        row = self.sites.site(name) if keys.is_id(name) else None
+        row = self.sites.site(name) if is_id(name) else None
         if row is None:
             raise RequestRefused(f"no site named {shown(name)} has joined", code="site_not_found")
         return row

@@ -2,8 +2,9 @@
 
 from typing import Any, Final
 
-from edgetrain import contracts, keys, limits
+from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.contracts.devices import EnrolmentDocument
 from edgetrain.server.api import queries
@@ -34,14 +35,14 @@ def declare_fleet_route(key: str, summary: str, reply: Reply, *errors: str, **fi
     return ApiRoute(key, "fleet", summary, {200: reply}, errors, FOR_OPERATORS, OPERATORS, **fields)
 
 
-NAMES: Final = keys.DYNAMO_DEVICE_NAMES
-NAMES_PROGRESS: Final = keys.DYNAMO_NAMES_PROGRESS[0]
+NAMES: Final = row_keys.DYNAMO_DEVICE_NAMES
+NAMES_PROGRESS: Final = row_keys.DYNAMO_NAMES_PROGRESS[0]
 #: The tasks, of which each has its own rows of devices that ask for work.
 LISTS_TASKS: Final = Objects(lists=(patterns.PROGRAMS,))
 #: The rows that are shown with a device or a site.
 SHOWN: Final = (
-    Rows(actions=("Query",), partitions=(keys.DYNAMO_REPORTS, keys.DYNAMO_ROLLOUTS, patterns.SITE_WORK)),
-    Rows(actions=("BatchGetItem",), partitions=(patterns.CHECK_INS, keys.DYNAMO_SOURCES)),
+    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_ROLLOUTS, patterns.SITE_WORK)),
+    Rows(actions=("BatchGetItem",), partitions=(patterns.CHECK_INS, row_keys.DYNAMO_SOURCES)),
 )
 
 # It writes only the index of names, for devices that earlier versions enrolled.
@@ -50,8 +51,8 @@ LIST_FLEET: Final = Function(
     access=Access(
         models=LISTS_TASKS,
         state_table=(
-            Rows(actions=("Query", "BatchGetItem"), partitions=(keys.DYNAMO_DEVICES,)),
-            Rows(actions=("Query",), partitions=(keys.DYNAMO_SITES,)),
+            Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.DYNAMO_DEVICES,)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SITES,)),
             Rows(actions=("Query", "PutItem"), partitions=(NAMES,)),
             Rows(actions=("GetItem", "PutItem"), partitions=(NAMES_PROGRESS,)),
             *SHOWN,
@@ -68,10 +69,10 @@ INVITE_TO_FLEET: Final = Function(
         data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
         models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS)),
         state_table=(
-            Rows(actions=("PutItem",), partitions=(keys.DYNAMO_ENROLMENTS,)),
+            Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_ENROLMENTS,)),
             CHOOSES_CODES,
-            Rows(actions=("GetItem",), partitions=(keys.DYNAMO_SITES, NAMES_PROGRESS)),
-            Rows(actions=("Query", "BatchGetItem"), partitions=(keys.DYNAMO_DEVICES,)),
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_SITES, NAMES_PROGRESS)),
+            Rows(actions=("Query", "BatchGetItem"), partitions=(row_keys.DYNAMO_DEVICES,)),
             Rows(actions=("Query",), partitions=(NAMES,)),
         ),
     ),
@@ -88,7 +89,8 @@ CHANGE_FLEET: Final = Function(
         models=LISTS_TASKS,
         state_table=(
             Rows(
-                actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_DEVICES, keys.DYNAMO_SITES, patterns.CHECK_INS)
+                actions=("GetItem", "PutItem"),
+                partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SITES, patterns.CHECK_INS),
             ),
             *SHOWN,
             CHOOSES_CODES,

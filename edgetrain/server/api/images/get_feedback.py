@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from edgetrain import limits
 from edgetrain.contracts import Feedback
 from edgetrain.errors import FeedbackNotFound, RequestRefused
-from edgetrain.keys import is_id
+from edgetrain.ids import is_id
 from edgetrain.server.api.callers import check_reviewer
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, shown
 from edgetrain.server.api.messages import FeedbackEntry, FeedbackShown

@@ -4,8 +4,9 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.server.api import messages, queries, samples
 from edgetrain.server.api.routes.base import (
@@ -33,7 +34,7 @@ FOR_REVIEWERS: Final = (
     "For reviewers: people of the group `reviewers`, and machine users with the scope `review` or `admin`."
 )
 
-FEEDBACK_ROWS: Final = (keys.dynamo_feedback("*"),)
+FEEDBACK_ROWS: Final = (row_keys.dynamo_feedback("*"),)
 
 
 ROUTES: Final[dict[str, ApiRoute]] = {

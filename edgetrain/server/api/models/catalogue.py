@@ -10,8 +10,9 @@ from pydantic import ValidationError
 from edgetrain import keys
 from edgetrain.contracts import Contract, DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.predictions import ModelInterface
-from edgetrain.contracts.quality import Comparison
+from edgetrain.contracts.verdicts import Comparison
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, RequestRefused
+from edgetrain.ids import checked_id
 from edgetrain.models.evaluation.comparison import compare_versions
 from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
 from edgetrain.models.inference.interfaces import read_served_interface
@@ -180,7 +181,7 @@ def checked_task(task: str) -> str:
         RequestRefused: it is not, so no such task exists.
     """
     try:
-        return keys.checked_id(task, "task")
+        return checked_id(task, "task")
     except ValueError as error:
         raise _no_task(task) from error
 

@@ -2,8 +2,9 @@
 
 from typing import Final
 
-from edgetrain import contracts, keys, limits
+from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.server.api import messages, queries
@@ -54,8 +55,8 @@ ROLL_OUT_MODEL: Final = Function(
     access=Access(
         models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES,)),
         state_table=(
-            Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_ROLLOUTS,)),
-            Rows(actions=("Query",), partitions=(keys.DYNAMO_DEVICES,)),
+            Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES,)),
         ),
     ),
     variables=(MODELS, STATE_TABLE, "PUBLISHER_KEY", "API_ROLLOUTS"),
@@ -133,7 +134,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             access=Access(
                 models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED), lists=(patterns.MODELS,)),
-                state_table=(Rows(actions=("GetItem",), partitions=(keys.DYNAMO_ROLLOUTS,)),),
+                state_table=(Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),),
             ),
             variables=(MODELS, STATE_TABLE, "FIRST_VERSIONS", "API_ROLLOUTS", "SHARED_ENDPOINT"),
         ),

@@ -8,9 +8,9 @@ import json
 from collections.abc import Callable, Mapping
 from datetime import datetime
 
-from edgetrain import keys
 from edgetrain.contracts import VersionPromotion
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
+from edgetrain.ids import is_id
 from edgetrain.models.detection.baselines import worse_than_constant
 from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.server.api.callers import check_operator
@@ -71,7 +71,7 @@ def get_promotion(executions: Executions, request: Request) -> Response:
     check_operator(request, "release")
     parameters(request)
     task, name = request.path["task"], request.path["id"]
-    execution = executions.named(name) if keys.is_id(name) else None
+    execution = executions.named(name) if is_id(name) else None
     promotion = None if execution is None else VersionPromotion.model_validate_json(execution.input or "")
     if execution is None or promotion is None or promotion.task != task:
         raise RequestRefused(f"task {shown(task)} has no promotion {shown(name)}", code="promotion_not_found")

@@ -2,8 +2,9 @@
 
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.contracts.drift import Monitoring
 from edgetrain.server.api.fleet.routes import declare_fleet_route
@@ -16,8 +17,8 @@ GET_MONITORING: Final = Function(
     access=Access(
         models=Objects(reads=(patterns.MANIFESTS,)),
         state_table=(
-            Rows(actions=("Query",), partitions=(keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
-            Rows(actions=("Query",), partitions=(keys.DYNAMO_SCHEDULES, keys.dynamo_attempts("*"))),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_attempts("*"))),
         ),
     ),
     variables=(MODELS, STATE_TABLE),

@@ -9,7 +9,7 @@ from typing import Final
 
 from edgetrain.contracts import ClientKind, OpenRound, StoredFile, TaskSpec, TicketRow
 from edgetrain.errors import RequestRefused
-from edgetrain.keys import ID_PATTERN
+from edgetrain.ids import ID_PATTERN
 from edgetrain.server.api.callers import check_not_suspended
 from edgetrain.server.api.http import Request, shown
 from edgetrain.server.api.ports import Uploads

@@ -2,8 +2,9 @@
 
 from typing import Final
 
-from edgetrain import contracts, keys, limits
+from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.server.api import queries
 from edgetrain.server.api.routes.base import (
@@ -72,7 +73,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                     Rows(actions=("Query", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
                     Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
-                    Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_person("*"),)),
+                    Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_person("*"),)),
                     *PACES,
                 ),
             ),

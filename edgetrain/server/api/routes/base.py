@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
-from edgetrain import keys, limits
-from edgetrain.common import key_patterns
+from edgetrain import limits
+from edgetrain.common import key_patterns, row_keys
 from edgetrain.common.grants import Access, ExecutionAction, Objects, Rows
 from edgetrain.common.layer_names import Extra
 from edgetrain.contracts import Contract
@@ -20,15 +20,15 @@ DATA, RUNS, MODELS, STATE_TABLE = "DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET",
 MACHINE: Final = "STATE_MACHINE_ARN"
 
 #: Functions that accept changes record the token: `edgetrain.server.api.callers`.
-SPENDS: Final = Rows(actions=("PutItem",), partitions=(keys.dynamo_spent("*"),))
+SPENDS: Final = Rows(actions=("PutItem",), partitions=(row_keys.dynamo_spent("*"),))
 #: Functions that create, use or cancel codes: `edgetrain.server.state.fleet.codes`. These rows do not let anybody enrol.
-CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYNAMO_NEWEST_CODES,))
+CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_NEWEST_CODES,))
 #: The stack gives this grant and `CHANGES_TABLE` to each function with a recorded route. `serve_route` then records its calls.
-RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(keys.DYNAMO_CHANGES,))
+RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_CHANGES,))
 #: Functions that clients poll count them: `edgetrain.server.api.rounds.pacing`.
 PACES: Final = (
-    Rows(actions=("PutItem", "Query"), partitions=(keys.DYNAMO_POLLERS,)),
-    Rows(actions=("Query",), partitions=(keys.DYNAMO_APPOINTMENTS,)),
+    Rows(actions=("PutItem", "Query"), partitions=(row_keys.DYNAMO_POLLERS,)),
+    Rows(actions=("Query",), partitions=(row_keys.DYNAMO_APPOINTMENTS,)),
 )
 PART_BYTES: Final = {
     "X-Part-Bytes": f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"

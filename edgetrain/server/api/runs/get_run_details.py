@@ -10,9 +10,10 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation
-from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import RequestRefused
+from edgetrain.ids import is_id, run_id_from
 from edgetrain.models.evaluation.verdicts import name_best_round, verdict_on
 from edgetrain.server.api.callers import is_admin
 from edgetrain.server.api.http import Request, Response, fresh, parameters, shown
@@ -63,7 +64,7 @@ def get_run_details(
     """
     parameters(request)
     run_id, admin = request.path["run"], is_admin(request)
-    run = find_record(stores.runs, keys.run_record(run_id), RunRecord) if keys.is_id(run_id) else None
+    run = find_record(stores.runs, keys.run_record(run_id), RunRecord) if is_id(run_id) else None
     if run is None:
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
     row = find_row(stores.state_table, run_id) or first_row(run)  # StartRun writes the row after the record
@@ -111,5 +112,5 @@ def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
 
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:
     """Return the report that the run's latest execution wrote at its end, if it has."""
-    key = keys.run_report(row.run_id, keys.run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
+    key = keys.run_report(row.run_id, run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
     return None if reports.find(key) is None else link_to(reports, key, now)

@@ -9,8 +9,8 @@ from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import TrainerSettings
+from edgetrain.contracts.verdicts import Verdict
 
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]

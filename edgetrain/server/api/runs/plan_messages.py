@@ -7,8 +7,8 @@ from pydantic import Field
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.estimates import CONCURRENCY_QUOTA, ExamplePrivacyPlan, PrivacyPlan
-from edgetrain.contracts.quality import InterfaceChange
 from edgetrain.contracts.tasks import Carried
+from edgetrain.contracts.verdicts import InterfaceChange
 
 
 class TaskBudget(Contract):

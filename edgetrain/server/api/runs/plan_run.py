@@ -2,17 +2,19 @@
 
 from collections.abc import Callable
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.contracts import RunInput, TaskSpec
 from edgetrain.contracts.estimates import PlanDocument
-from edgetrain.contracts.quality import InterfaceChange
+from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.errors import PermanentError
+from edgetrain.ids import is_id
 from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import Request, Response, check_size, fresh, parameters
 from edgetrain.server.api.images.sent_images import json_object
 from edgetrain.server.api.runs.launch_run import EXPECTED
 from edgetrain.server.api.runs.plan_messages import Estimate, RunPlan
-from edgetrain.server.validation.run import PlannedRun, RunContext, check_plan
+from edgetrain.server.validation.context import RunContext
+from edgetrain.server.validation.plan import PlannedRun, check_plan
 
 
 def plan_run(
@@ -32,7 +34,7 @@ def plan_run(
     check_size(request.body, limits.STATE_PAYLOAD_BYTES)
     given = json_object(request.body, EXPECTED)
     name = given.get("run_id")
-    is_taken = isinstance(name, str) and keys.is_id(name) and context.stored_run(name) is not None
+    is_taken = isinstance(name, str) and is_id(name) and context.stored_run(name) is not None
     try:
         planned = check_plan(context, given)
     except PermanentError as error:

@@ -2,8 +2,9 @@
 
 from typing import Any, Final
 
-from edgetrain import contracts, keys, limits
+from edgetrain import contracts, limits
 from edgetrain.common import key_patterns as patterns
+from edgetrain.common import row_keys
 from edgetrain.common.grants import Access, Objects, Rows
 from edgetrain.server.api import queries, samples
 from edgetrain.server.api.routes.base import (
@@ -27,8 +28,8 @@ WATCHERS: Final = ("detect", "runs", "admin")
 
 #: The records of a round.
 RECORDS: Final = (patterns.COHORT, patterns.SEALED, patterns.CLOSED, patterns.EVALUATED, patterns.REPORTED)
-READS_RUN: Final = Rows(actions=("GetItem",), partitions=(keys.DYNAMO_RUNS,))
-LISTS_RUNS: Final = Rows(actions=("GetItem", "Query"), partitions=(keys.DYNAMO_RUNS,))
+READS_RUN: Final = Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS,))
+LISTS_RUNS: Final = Rows(actions=("GetItem", "Query"), partitions=(row_keys.DYNAMO_RUNS,))
 
 # It reads what StartRun and ReservePrivacy check, the devices, and the records of recent rounds. It reads no example, and writes nothing.
 # It knows whether there is a mask keeper, but may not ask it: the records have the seeds of masks.
@@ -52,20 +53,20 @@ PLAN_RUN: Final = Function(
             Rows(
                 actions=("GetItem",),
                 partitions=(
-                    keys.DYNAMO_RUNS,
-                    keys.DYNAMO_SITES,
-                    keys.DYNAMO_PRIVACY,
-                    keys.DYNAMO_ROLLOUTS,
+                    row_keys.DYNAMO_RUNS,
+                    row_keys.DYNAMO_SITES,
+                    row_keys.DYNAMO_PRIVACY,
+                    row_keys.DYNAMO_ROLLOUTS,
                     patterns.CHECK_INS,
                 ),
             ),
             Rows(
                 actions=("Query",),
                 partitions=(
-                    keys.DYNAMO_RUNS,
-                    keys.DYNAMO_SITES,
-                    keys.DYNAMO_DEVICES,
-                    keys.DYNAMO_POLLERS,
+                    row_keys.DYNAMO_RUNS,
+                    row_keys.DYNAMO_SITES,
+                    row_keys.DYNAMO_DEVICES,
+                    row_keys.DYNAMO_POLLERS,
                     patterns.CHECK_INS,
                 ),
             ),
@@ -132,7 +133,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             access=Access(
                 runs=Objects(reads=(patterns.RUN, *RECORDS)),
                 state_table=(
-                    Rows(actions=("GetItem",), partitions=(keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
+                    Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, patterns.OPEN_ROUNDS)),
                     Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS, patterns.SITE_WORK)),
                     Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
                 ),

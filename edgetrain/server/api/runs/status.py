@@ -5,11 +5,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from edgetrain import keys
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import RequestRefused, RunNotFound
 from edgetrain.federated.privacy.site_names import anonymize_audience
+from edgetrain.ids import is_id
 from edgetrain.server.api.http import shown
 from edgetrain.server.api.runs.messages import RunEntry
 from edgetrain.server.api.runs.reasons import reason_of
@@ -84,7 +84,7 @@ class Runs:
         Raises:
             RequestRefused: there is no such run.
         """
-        if keys.is_id(run_id):
+        if is_id(run_id):
             try:
                 describe = self._describe if cached else self._executions.describe
                 return settled(self._state_table, describe, self._state_table.run(run_id), self._clock)

@@ -12,7 +12,7 @@ from edgetrain import keys
 from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import main_metric, means_words, noise_words
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.contracts.run_input import CAUSED_BY_DATA
 from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon

@@ -7,7 +7,7 @@ from pydantic import Field
 from edgetrain.contracts import Contract, Identifier
 from edgetrain.contracts.base import optional
 from edgetrain.contracts.executions import TrainingStatus
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.server.api.runs.messages import RunResult
 
 

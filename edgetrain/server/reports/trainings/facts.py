@@ -14,7 +14,7 @@ from edgetrain.contracts import (
     TrainingOutcome,
     TrainingRecord,
 )
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.server.reports.image_files import read_inputs
 from edgetrain.server.reports.seen_images import ShownInput

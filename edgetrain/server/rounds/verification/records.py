@@ -17,7 +17,7 @@ from edgetrain.contracts import (
     SealedRound,
     UpdateEntry,
 )
-from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.rounds import is_remote
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import sampling
 from edgetrain.federated.masking.formats import choose_round_format

@@ -9,6 +9,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClosedRound, Cohort, ModelPointer, RunRecord, TaskSpec
 from edgetrain.errors import DataInvalid, ObjectNotFound, RunNotFound, StrategyInvalid
 from edgetrain.federated.strategies import state_names
+from edgetrain.ids import ID_PATTERN
 from edgetrain.server.rounds.private_round import read_secret
 from edgetrain.server.rounds.verification.findings import Findings, RoundVerdict, RunVerdict
 from edgetrain.server.rounds.verification.recomputation import Recomputation, RecomputedRound, RoundInput
@@ -36,7 +37,7 @@ def verify_run(
     Raises:
         RunNotFound: there are no objects of such a run.
     """
-    if re.match(keys.ID_PATTERN, run_id) is None or next(iter(runs.keys(keys.run_prefix(run_id))), None) is None:
+    if re.match(ID_PATTERN, run_id) is None or next(iter(runs.keys(keys.run_prefix(run_id))), None) is None:
         raise RunNotFound(f"there is no run {run_id!r}: `edgetrain runs list` lists all runs")
     findings = Findings()
     records = RecordChecker(runs, findings)

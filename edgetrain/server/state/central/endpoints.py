@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from botocore.exceptions import ClientError, ConnectionError, HTTPClientError, ReadTimeoutError
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
-from edgetrain import keys
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
+from edgetrain.ids import is_id
 from edgetrain.storage.failures import TRANSIENT, code_of
 
 if TYPE_CHECKING:
@@ -188,7 +188,7 @@ class SageMakerEndpoints:
             ServiceBusy: the connection has failed.
             ClientError: SageMaker or the container has returned an error.
         """
-        if not keys.is_id(task):  # a name such as `a;test=2` would add an attribute
+        if not is_id(task):  # a name such as `a;test=2` would add an attribute
             raise RequestRefused(
                 "the task's name is invalid: expected 1 to 64 letters, digits, - and _", code="task_not_found"
             )

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import Decision, Feedback, FeedbackStatus, ObjectRow
 from edgetrain.errors import FeedbackNotFound, FeedbackReviewed, ObjectNotFound
 from edgetrain.storage.base import ObjectStore, read_verified
@@ -88,7 +89,7 @@ class FeedbackStore:
         Raises:
             FeedbackNotFound: there is none.
         """
-        row = self._rows.get(keys.dynamo_feedback(task), feedback_id, Feedback)
+        row = self._rows.get(row_keys.dynamo_feedback(task), feedback_id, Feedback)
         if row is None:
             raise FeedbackNotFound(f"there is no feedback {feedback_id!r} of task {task}")
         return row
@@ -155,13 +156,13 @@ class FeedbackStore:
     def _put(self, feedback: Feedback, **condition: Any) -> bool:
         """Write a row if the condition is met, and return whether it was written."""
         beside = {STATUS: {"S": feedback.status}}
-        return self._rows.write(keys.dynamo_feedback(feedback.task), feedback.id, feedback, beside, **condition)
+        return self._rows.write(row_keys.dynamo_feedback(feedback.task), feedback.id, feedback, beside, **condition)
 
     def _read(
         self, task: str, status: FeedbackStatus | None, most: int | None, after: str | None
     ) -> tuple[list[Feedback], str | None]:
         """Send one request; return its rows, and the id at which the next one begins."""
-        partition = keys.dynamo_feedback(task)
+        partition = row_keys.dynamo_feedback(task)
         request: dict[str, Any] = {
             "KeyConditionExpression": "PK = :pk",
             "ExpressionAttributeValues": {":pk": {"S": partition}},

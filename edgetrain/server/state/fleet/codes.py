@@ -4,7 +4,8 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, Identifier, SiteRow
 from edgetrain.errors import CodeRefused
 from edgetrain.storage.rows import TableRows
@@ -31,7 +32,7 @@ class Codes:
 
     def add(self, digest: str, row: EnrolmentRow) -> None:
         """Store a code, and cancel all others of its name."""
-        self._rows.add(keys.DYNAMO_ENROLMENTS, digest, row, expires_at=row.expires_at)
+        self._rows.add(row_keys.DYNAMO_ENROLMENTS, digest, row, expires_at=row.expires_at)
         self._change(row.name, row.site is not None, lambda newest: _replaced(newest, digest, _created_at(row)))
 
     def cancel(self, name: str, now: float, *, is_site: bool) -> None:
@@ -40,13 +41,13 @@ class Codes:
 
     def has_unused(self, name: str, now: float, *, is_site: bool) -> bool:
         """Return whether a device or site could enrol under this name. This reads all codes."""
-        sort = keys.dynamo_newest_code(name, is_site=is_site)
-        newest = self._rows.get(keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
+        sort = row_keys.dynamo_newest_code(name, is_site=is_site)
+        newest = self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
         return any(
             (row.name, row.site is not None, row.device) == (name, is_site, None)
             and now < row.expires_at
             and self._is_valid(newest, digest, row)
-            for digest, row in self._rows.by_key(keys.DYNAMO_ENROLMENTS, EnrolmentRow)
+            for digest, row in self._rows.by_key(row_keys.DYNAMO_ENROLMENTS, EnrolmentRow)
         )
 
     def use(self, digest: str, device: str, now: float, check: Callable[[EnrolmentRow], None]) -> EnrolmentRow:
@@ -63,7 +64,7 @@ class Codes:
             self._change(row.name, row.site is not None, lambda newest: self._claimed(newest, digest, row, device, now))
             return row.model_copy(update={"device": device})
 
-        return self._rows.change(keys.DYNAMO_ENROLMENTS, digest, EnrolmentRow, used)
+        return self._rows.change(row_keys.DYNAMO_ENROLMENTS, digest, EnrolmentRow, used)
 
     def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
         """Return a name's row after a device has used one of its codes. Of two that do so at once, one finds the other here."""
@@ -73,7 +74,7 @@ class Codes:
         if row.site is not None:
             return claimed
         if newest.device is not None and newest.device != device:
-            other = self._rows.get(keys.DYNAMO_DEVICES, newest.device, DeviceRow)
+            other = self._rows.get(row_keys.DYNAMO_DEVICES, newest.device, DeviceRow)
             if other is None and now <= newest.claimed_at + limits.API_FUNCTION_SECONDS:
                 raise CodeRefused(f"another device is enrolling as {row.name}: try again in a minute")
             if other is not None and other.name == row.name and other.revoked_at is None:
@@ -84,13 +85,13 @@ class Codes:
         """Return whether a code is its name's newest. Earlier versions also cancelled no invitation when they removed a site."""
         if digest == newest.digest:
             return True
-        site = None if row.site is None else self._rows.get(keys.DYNAMO_SITES, row.name, SiteRow)
+        site = None if row.site is None else self._rows.get(row_keys.DYNAMO_SITES, row.name, SiteRow)
         left_at = 0 if site is None or site.left_at is None else datetime.fromisoformat(site.left_at).timestamp()
         return _created_at(row) > newest.at and _created_at(row) >= left_at
 
     def _change(self, name: str, is_site: bool, change: Callable[[_Newest], _Newest]) -> None:
-        sort = keys.dynamo_newest_code(name, is_site=is_site)
-        self._rows.change(keys.DYNAMO_NEWEST_CODES, sort, _Newest, lambda stored: change(stored or _Newest()))
+        sort = row_keys.dynamo_newest_code(name, is_site=is_site)
+        self._rows.change(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest, lambda stored: change(stored or _Newest()))
 
 
 def _created_at(row: EnrolmentRow) -> float:

@@ -4,7 +4,7 @@ import secrets
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
-from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, DeviceRow, ReportRow, Rollout, VersionFailure
 from edgetrain.errors import DeviceNotFound
 from edgetrain.server.state.fleet.codes import Codes
@@ -125,11 +125,11 @@ class DynamoDevices:
     def add_device(self, row: DeviceRow) -> bool:
         """See `DeviceStore`."""
         self.names.add(row)
-        return self._rows.add(keys.DYNAMO_DEVICES, row.device, row)
+        return self._rows.add(row_keys.DYNAMO_DEVICES, row.device, row)
 
     def device(self, device: str) -> DeviceRow | None:
         """See `DeviceStore`."""
-        return self._rows.get(keys.DYNAMO_DEVICES, device, DeviceRow)
+        return self._rows.get(row_keys.DYNAMO_DEVICES, device, DeviceRow)
 
     def devices(self) -> list[DeviceRow]:
         """See `DeviceStore`."""
@@ -137,7 +137,7 @@ class DynamoDevices:
 
     def enrolled(self) -> Iterable[DeviceRow]:
         """Read the same rows page by page."""
-        return self._rows.all(keys.DYNAMO_DEVICES, DeviceRow)
+        return self._rows.all(row_keys.DYNAMO_DEVICES, DeviceRow)
 
     def revoke(self, device: str, at: str) -> DeviceRow:
         """See `DeviceStore`."""
@@ -153,49 +153,49 @@ class DynamoDevices:
                 raise DeviceNotFound(f"there is no device {device}: `edgetrain devices list` lists all devices")
             return row.model_copy(update=fields(row))
 
-        return self._rows.change(keys.DYNAMO_DEVICES, device, DeviceRow, changed)
+        return self._rows.change(row_keys.DYNAMO_DEVICES, device, DeviceRow, changed)
 
     def spend(self, device: str, token: str, until: float) -> bool:
         """See `DeviceStore`."""
         mine = _Spent(by=secrets.token_hex(16))
-        return self._rows.claim(keys.dynamo_spent(device), token, mine, expires_at=until)
+        return self._rows.claim(row_keys.dynamo_spent(device), token, mine, expires_at=until)
 
     def rollout(self, task: str) -> Rollout | None:
         """See `DeviceStore`."""
-        return self._rows.get(keys.DYNAMO_ROLLOUTS, task, Rollout)
+        return self._rows.get(row_keys.DYNAMO_ROLLOUTS, task, Rollout)
 
     def rollouts(self) -> list[Rollout]:
         """See `DeviceStore`."""
-        return list(self._rows.all(keys.DYNAMO_ROLLOUTS, Rollout))
+        return list(self._rows.all(row_keys.DYNAMO_ROLLOUTS, Rollout))
 
     def change_rollout(self, task: str, change: Callable[[Rollout | None], Rollout]) -> Rollout:
         """See `DeviceStore`."""
-        return self._rows.change(keys.DYNAMO_ROLLOUTS, task, Rollout, change)
+        return self._rows.change(row_keys.DYNAMO_ROLLOUTS, task, Rollout, change)
 
     def put_report(self, row: ReportRow) -> None:
         """See `DeviceStore`."""
-        self._rows.put(keys.DYNAMO_REPORTS, keys.dynamo_report(row.device, row.report.task), row)
+        self._rows.put(row_keys.DYNAMO_REPORTS, row_keys.dynamo_report(row.device, row.report.task), row)
 
     def reports(self, device: str | None = None) -> list[ReportRow]:
         """See `DeviceStore`."""
-        prefix = "" if device is None else keys.dynamo_report(device, "")
-        return list(self._rows.all(keys.DYNAMO_REPORTS, ReportRow, prefix))
+        prefix = "" if device is None else row_keys.dynamo_report(device, "")
+        return list(self._rows.all(row_keys.DYNAMO_REPORTS, ReportRow, prefix))
 
     def reports_after(self, device: str | None) -> Iterable[ReportRow]:
         """See `DeviceStore`."""
-        after = "" if device is None else keys.dynamo_report(device, "~")  # it follows every task's name
-        return self._rows.all(keys.DYNAMO_REPORTS, ReportRow, after=after)
+        after = "" if device is None else row_keys.dynamo_report(device, "~")  # it follows every task's name
+        return self._rows.all(row_keys.DYNAMO_REPORTS, ReportRow, after=after)
 
     def devices_by_id(self, devices: Iterable[str]) -> list[DeviceRow]:
         """See `DeviceStore`."""
-        return self._rows.get_many([(keys.DYNAMO_DEVICES, device) for device in devices], DeviceRow)
+        return self._rows.get_many([(row_keys.DYNAMO_DEVICES, device) for device in devices], DeviceRow)
 
     def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
         """See `DeviceStore`."""
-        return self._rows.get_many([(keys.dynamo_check_ins(task), device) for device in devices], CheckIn)
+        return self._rows.get_many([(row_keys.dynamo_check_ins(task), device) for device in devices], CheckIn)
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
         """See `DeviceStore`."""
-        partition = keys.dynamo_failures(task, failure.sequence)
+        partition = row_keys.dynamo_failures(task, failure.sequence)
         is_news = self._rows.add(partition, device, failure)
         return is_news, sum(1 for _ in self._rows.all(partition, VersionFailure))

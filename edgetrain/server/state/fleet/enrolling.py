@@ -14,6 +14,7 @@ from edgetrain.contracts.sites.at_operator import KEEPER_MARKS
 from edgetrain.errors import NameTaken, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
 from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.ids import is_id
 from edgetrain.server.state.current_task import file_of, find_index, read_program
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
@@ -129,5 +130,5 @@ def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> Invited
 
 
 def _check_name(name: object) -> None:
-    if not isinstance(name, str) or not keys.is_id(name):
+    if not isinstance(name, str) or not is_id(name):
         raise UsageError(f"the name is {name!r}: expected 1 to 64 of A-Z a-z 0-9 - _, not starting with - or _")

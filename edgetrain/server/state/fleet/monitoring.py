@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceRow, ReportRow
 from edgetrain.contracts.drift import (
     ENDPOINT,
@@ -37,20 +38,20 @@ class MonitoringStore:
 
     def receive(self, counts: ReceivedCounts) -> None:
         """Store a part for WatchFleet, with one PutItem."""
-        key = keys.dynamo_counts(time.time_ns(), counts.source)
-        self._rows.put(keys.DYNAMO_COUNTS, key, counts, expires_at=_add_days(counts.received_at, RECEIVED_DAYS))
+        key = row_keys.dynamo_counts(time.time_ns(), counts.source)
+        self._rows.put(row_keys.DYNAMO_COUNTS, key, counts, expires_at=_add_days(counts.received_at, RECEIVED_DAYS))
 
     def read_received(self) -> Iterator[tuple[str, ReceivedCounts]]:
         """Read the waiting parts with their keys, page by page, oldest first."""
-        return self._rows.by_key(keys.DYNAMO_COUNTS, ReceivedCounts)
+        return self._rows.by_key(row_keys.DYNAMO_COUNTS, ReceivedCounts)
 
     def delete_received(self, key: str) -> None:
         """Delete a part that has been added or dropped."""
-        self._rows.delete(keys.DYNAMO_COUNTS, key)
+        self._rows.delete(row_keys.DYNAMO_COUNTS, key)
 
     def read_watches(self, task: str, version: int, prefix: str = "") -> Iterator[WatchRow]:
         """Read page by page the counts of those sources of a version whose ids begin with `prefix`."""
-        return self._rows.all(keys.dynamo_watches(task, version), WatchRow, prefix)
+        return self._rows.all(row_keys.dynamo_watches(task, version), WatchRow, prefix)
 
     def change_watch(
         self, task: str, version: int, source: str, change: Callable[[WatchRow | None], WatchRow]
@@ -60,21 +61,21 @@ class MonitoringStore:
         def compute_expiry(row: WatchRow) -> float:
             return _add_days(row.updated_at, WATCH_DAYS)
 
-        row = self._rows.change(keys.dynamo_watches(task, version), source, WatchRow, change, until=compute_expiry)
+        row = self._rows.change(row_keys.dynamo_watches(task, version), source, WatchRow, change, until=compute_expiry)
         brief = SourceRow(source=source, task=task, version=version, drift=row.watch.drift, judged_at=row.judged_at)
-        key = keys.dynamo_source(source, task, version)
-        self._rows.put(keys.DYNAMO_SOURCES, key, brief, expires_at=compute_expiry(row))
+        key = row_keys.dynamo_source(source, task, version)
+        self._rows.put(row_keys.DYNAMO_SOURCES, key, brief, expires_at=compute_expiry(row))
         return row
 
     def list_sources(self, source: str | None = None) -> list[SourceRow]:
         """Return the last judgement for each task and version, of one source or of all."""
-        prefix = "" if source is None else keys.dynamo_source(source, "")
-        return list(self._rows.all(keys.DYNAMO_SOURCES, SourceRow, prefix))
+        prefix = "" if source is None else row_keys.dynamo_source(source, "")
+        return list(self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, prefix))
 
     def find_sources(self, reports: Iterable[ReportRow]) -> dict[tuple[str, str], SourceRow]:
         """Return by device and task the last judgement with the version that each report names, if the device shares counts."""
         wanted = [
-            (keys.DYNAMO_SOURCES, keys.dynamo_source(row.device, row.report.task, row.report.version))
+            (row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(row.device, row.report.task, row.report.version))
             for row in reports
             if row.report.version is not None
         ]
@@ -87,15 +88,15 @@ class MonitoringStore:
                 self.delete_received(key)
         for row in self.list_sources(source):
             if task in (None, row.task):
-                self._rows.delete(keys.dynamo_watches(row.task, row.version), source)
+                self._rows.delete(row_keys.dynamo_watches(row.task, row.version), source)
                 self.request_judgement(row.task, row.version, locate_source(source))
-                self._rows.delete(keys.DYNAMO_SOURCES, keys.dynamo_source(source, row.task, row.version))
+                self._rows.delete(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(source, row.task, row.version))
 
     def erase(self, device: str, task: str, versions: Iterable[int]) -> None:
         """Delete a device's counts for a task, and those judgements of these versions that name it."""
-        if (row := self._rows.get(keys.DYNAMO_DEVICES, device, DeviceRow)) is not None:
+        if (row := self._rows.get(row_keys.DYNAMO_DEVICES, device, DeviceRow)) is not None:
             for version in versions:
-                partition = keys.dynamo_drift(task, version)
+                partition = row_keys.dynamo_drift(task, version)
                 for key, point in self._rows.by_key(partition, DriftPoint):
                     if row.name in point.devices or point.summary.startswith(f"Device {row.name} "):
                         self._rows.delete(partition, key)
@@ -104,51 +105,51 @@ class MonitoringStore:
     def request_judgement(self, task: str, version: int, place: Place) -> None:
         """Note that a version's sources have to be judged together again."""
         due = DueJudgement(task=task, version=version, place=place, id=secrets.token_hex(8))
-        self._rows.put(keys.DYNAMO_DUE_JUDGEMENTS, keys.dynamo_task_entry(task, place, version), due)
+        self._rows.put(row_keys.DYNAMO_DUE_JUDGEMENTS, row_keys.dynamo_task_entry(task, place, version), due)
 
     def list_due_judgements(self) -> list[DueJudgement]:
         """Return the judgements that were requested, and are not finished."""
-        return list(self._rows.all(keys.DYNAMO_DUE_JUDGEMENTS, DueJudgement))
+        return list(self._rows.all(row_keys.DYNAMO_DUE_JUDGEMENTS, DueJudgement))
 
     def finish_judgement(self, due: DueJudgement) -> None:
         """Delete a request, unless it was repeated since it was read."""
-        key = keys.dynamo_task_entry(due.task, due.place, due.version)
-        self._rows.delete(keys.DYNAMO_DUE_JUDGEMENTS, key, known=due)
+        key = row_keys.dynamo_task_entry(due.task, due.place, due.version)
+        self._rows.delete(row_keys.DYNAMO_DUE_JUDGEMENTS, key, known=due)
 
     def add_drift(self, task: str, point: DriftPoint) -> None:
         """Store a judgement of a version's sources for a week, and a second time for longer if it is the worst of its day."""
-        partition, expiry = keys.dynamo_drift(task, point.version), _add_days(point.at, limits.MONITORING_DAYS)
+        partition, expiry = row_keys.dynamo_drift(task, point.version), _add_days(point.at, limits.MONITORING_DAYS)
 
         def choose_worst(known: DriftPoint | None) -> DriftPoint:
             return max(point, known or point, key=lambda one: (one.is_alarming, measure_change(one.drift)))
 
-        day, moment = (keys.dynamo_point(at, point.place) for at in (point.at[:10], point.at))
+        day, moment = (row_keys.dynamo_point(at, point.place) for at in (point.at[:10], point.at))
         self._rows.change(partition, day, DriftPoint, choose_worst, until=lambda _: expiry)
         self._rows.put(partition, moment, point, expires_at=_add_days(point.at, POINT_DAYS))
 
     def list_drift(self, task: str, version: int, since: str = "") -> list[DriftPoint]:
         """Return a version's judgements from a time on, oldest first."""
-        stored = self._rows.all(keys.dynamo_drift(task, version), DriftPoint, after=since)
+        stored = self._rows.all(row_keys.dynamo_drift(task, version), DriftPoint, after=since)
         points = {(point.at, point.place): point for point in stored}
         return [points[key] for key in sorted(points)]
 
     def add_evaluation(self, task: str, point: EvaluationPoint) -> None:
         """Store the result of an evaluation."""
-        partition, key = keys.dynamo_evaluations(task, point.version), keys.dynamo_point(point.at, point.run_id)
+        partition, key = row_keys.dynamo_evaluations(task, point.version), row_keys.dynamo_point(point.at, point.run_id)
         self._rows.put(partition, key, point, expires_at=_add_days(point.at, limits.MONITORING_DAYS))
 
     def list_evaluations(self, task: str, version: int) -> list[EvaluationPoint]:
         """Return the results of a version's evaluations, oldest first."""
-        return list(self._rows.all(keys.dynamo_evaluations(task, version), EvaluationPoint))
+        return list(self._rows.all(row_keys.dynamo_evaluations(task, version), EvaluationPoint))
 
     def list_attention(self) -> list[Attention]:
         """Return all that needs attention, by task."""
-        return list(self._rows.all(keys.DYNAMO_ATTENTION, Attention))
+        return list(self._rows.all(row_keys.DYNAMO_ATTENTION, Attention))
 
     def set_attention(self, attention: Attention) -> None:
         """Store something that needs attention, with one PutItem. It replaces that of the same task, kind and version."""
-        key = keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
-        self._rows.put(keys.DYNAMO_ATTENTION, key, attention)
+        key = row_keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
+        self._rows.put(row_keys.DYNAMO_ATTENTION, key, attention)
 
     def renew_attention(self, attention: Attention) -> None:
         """Store something that needs attention. It keeps the `since` of the entry that it replaces, if both are equally alarming."""
@@ -158,12 +159,12 @@ class MonitoringStore:
                 return attention
             return attention.model_copy(update={"since": known.since})
 
-        key = keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
-        self._rows.change(keys.DYNAMO_ATTENTION, key, Attention, keep_start)
+        key = row_keys.dynamo_task_entry(attention.task, attention.kind, attention.version or 0)
+        self._rows.change(row_keys.DYNAMO_ATTENTION, key, Attention, keep_start)
 
     def clear_attention(self, task: str, kind: str, version: int | None) -> None:
         """Delete what needed attention, with one DeleteItem."""
-        self._rows.delete(keys.DYNAMO_ATTENTION, keys.dynamo_task_entry(task, kind, version or 0))
+        self._rows.delete(row_keys.DYNAMO_ATTENTION, row_keys.dynamo_task_entry(task, kind, version or 0))
 
 
 def locate_source(source: str) -> Place:

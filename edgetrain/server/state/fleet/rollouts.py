@@ -15,7 +15,7 @@ from edgetrain import keys
 from edgetrain.common.p256 import is_signed
 from edgetrain.contracts import DetectorSpec, FileEntry, Manifest, Rollout, RolloutOrder, Signed, TaskSpec
 from edgetrain.contracts.devices import RolloutDocument, StagePlan, Stages
-from edgetrain.contracts.quality import Comparison
+from edgetrain.contracts.verdicts import Comparison
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
 from edgetrain.federated.fleet.rollouts import compute_first_percent, set_percent
 from edgetrain.federated.privacy.audience import describe_device_audience

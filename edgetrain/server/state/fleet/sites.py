@@ -5,7 +5,8 @@ from typing import TYPE_CHECKING, Final
 
 from botocore.exceptions import ClientError
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import SiteJob, SiteRow, WakeMessage
 from edgetrain.contracts.sites.answers import Obstacle
 from edgetrain.errors import TransientError
@@ -33,41 +34,41 @@ class SiteStore:
 
     def site(self, name: str) -> SiteRow | None:
         """Return a site's row, also if it has left; None if it has never joined."""
-        return self._rows.get(keys.DYNAMO_SITES, name, SiteRow)
+        return self._rows.get(row_keys.DYNAMO_SITES, name, SiteRow)
 
     def named(self, names: Iterable[str]) -> list[SiteRow]:
         """Return the rows of those of these sites that have ever joined."""
-        return self._rows.get_many([(keys.DYNAMO_SITES, name) for name in names], SiteRow)
+        return self._rows.get_many([(row_keys.DYNAMO_SITES, name) for name in names], SiteRow)
 
     def sites(self) -> list[SiteRow]:
         """Return all sites, by name."""
-        return list(self._rows.all(keys.DYNAMO_SITES, SiteRow))
+        return list(self._rows.all(row_keys.DYNAMO_SITES, SiteRow))
 
     def page(self, *, limit: int, prefix: str = "", after: str | None = None) -> tuple[list[SiteRow], str | None]:
         """Return the sites whose names begin with `prefix`, by name (`TableRows.page`)."""
-        return self._rows.page(keys.DYNAMO_SITES, SiteRow, limit=limit, prefix=prefix, after=after)
+        return self._rows.page(row_keys.DYNAMO_SITES, SiteRow, limit=limit, prefix=prefix, after=after)
 
     def change_site(self, name: str, change: Callable[[SiteRow | None], SiteRow]) -> SiteRow:
         """Replace a site's row by the result of `change` (`TableRows.change`)."""
-        return self._rows.change(keys.DYNAMO_SITES, name, SiteRow, change)
+        return self._rows.change(row_keys.DYNAMO_SITES, name, SiteRow, change)
 
     def job(self, site: str, run_id: str) -> SiteJob | None:
         """Return a site's latest work in a run, or None."""
-        return self._rows.get(keys.dynamo_site_work(site), run_id, SiteJob)
+        return self._rows.get(row_keys.dynamo_site_work(site), run_id, SiteJob)
 
     def jobs_of(self, site: str) -> list[SiteJob]:
         """Return a site's latest work in each run."""
-        return list(self._rows.all(keys.dynamo_site_work(site), SiteJob))
+        return list(self._rows.all(row_keys.dynamo_site_work(site), SiteJob))
 
     def jobs_in(self, run_id: str, sites: Iterable[str]) -> list[SiteJob]:
         """Return these sites' latest work in a run."""
-        return self._rows.get_many([(keys.dynamo_site_work(site), run_id) for site in sites], SiteJob)
+        return self._rows.get_many([(row_keys.dynamo_site_work(site), run_id) for site in sites], SiteJob)
 
     def change_job(
         self, site: str, run_id: str, change: Callable[[SiteJob | None], SiteJob], known: SiteJob | None = None
     ) -> SiteJob:
         """Replace a site's work in a run by the result of `change` (`TableRows.change`)."""
-        return self._rows.change(keys.dynamo_site_work(site), run_id, SiteJob, change, known, _expiry)
+        return self._rows.change(row_keys.dynamo_site_work(site), run_id, SiteJob, change, known, _expiry)
 
 
 def _expiry(job: SiteJob) -> float:

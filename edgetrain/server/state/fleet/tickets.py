@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from botocore.exceptions import ClientError
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, Contract, OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError
 from edgetrain.server.state.fleet.pollers import Pollers
@@ -171,23 +172,23 @@ class DynamoTickets:
 
     def check_in(self, task: str, client: str, change: Callable[[CheckIn | None], CheckIn]) -> CheckIn:
         """See `TicketStore`."""
-        return self._rows.change(keys.dynamo_check_ins(task), client, CheckIn, change, until=_expiry)
+        return self._rows.change(row_keys.dynamo_check_ins(task), client, CheckIn, change, until=_expiry)
 
     def checked_in(self, task: str, client: str) -> CheckIn | None:
         """See `TicketStore`."""
-        return self._rows.get(keys.dynamo_check_ins(task), client, CheckIn)
+        return self._rows.get(row_keys.dynamo_check_ins(task), client, CheckIn)
 
     def all_checked_in(self, task: str) -> Iterator[CheckIn]:
         """See `TicketStore`."""
-        return self._rows.all(keys.dynamo_check_ins(task), CheckIn)
+        return self._rows.all(row_keys.dynamo_check_ins(task), CheckIn)
 
     def some_checked_in(self, task: str, clients: Iterable[str]) -> list[CheckIn]:
         """See `TicketStore`."""
-        return self._rows.get_many([(keys.dynamo_check_ins(task), client) for client in clients], CheckIn)
+        return self._rows.get_many([(row_keys.dynamo_check_ins(task), client) for client in clients], CheckIn)
 
     def add_browser(self, person: str, client: str, now: float, until: float) -> int:
         """See `TicketStore`. DynamoDB deletes expired rows up to two days late, so they are filtered out here."""
-        partition = keys.dynamo_person(person)
+        partition = row_keys.dynamo_person(person)
         self._rows.add(partition, client, _Browser(), expires_at=until)
         return sum(1 for item in self._rows.items(partition) if float(item[EXPIRES]["N"]) > now)
 
@@ -195,7 +196,7 @@ class DynamoTickets:
 
     def open(self, row: OpenRound) -> Opened:
         """See `TicketStore`."""
-        partition = keys.dynamo_open(row.task)
+        partition = row_keys.dynamo_open(row.task)
         until = row.deadline + KEPT_SECONDS
         restored = self._restore(row)
         row = restored.round
@@ -230,7 +231,7 @@ class DynamoTickets:
 
         With another secret, a device whose update has counted would get a second ticket.
         """
-        key = keys.dynamo_round_secrets(row.task, row.run_id), str(row.place)
+        key = row_keys.dynamo_round_secrets(row.task, row.run_id), str(row.place)
         if self._rows.add(*key, _Secret(secret=row.secret)) or (first := self._rows.get(*key, _Secret)) is None:
             return Opened(row, 0, 0, closed=False)
         own = [ticket for ticket in self.tickets(row.run_id, row.round) if ticket.is_evaluation == row.is_evaluation]
@@ -239,12 +240,12 @@ class DynamoTickets:
 
     def openings(self, task: str) -> tuple[Opened, ...]:
         """See `TicketStore`. The query is not strongly consistent, which halves its price: a client that misses a round asks again."""
-        items = self._rows.items(keys.dynamo_open(task), is_consistent=False)
-        return tuple(_opened(item) for item in items if item["SK"]["S"] != keys.DYNAMO_FLEET)
+        items = self._rows.items(row_keys.dynamo_open(task), is_consistent=False)
+        return tuple(_opened(item) for item in items if item["SK"]["S"] != row_keys.DYNAMO_FLEET)
 
     def opened(self, task: str, run_id: str) -> Opened | None:
         """See `TicketStore`."""
-        item = self._rows.item(keys.dynamo_open(task), run_id)
+        item = self._rows.item(row_keys.dynamo_open(task), run_id)
         return None if item is None else _opened(item)
 
     def take_seat(self, opened: Opened) -> bool:
@@ -300,7 +301,7 @@ class DynamoTickets:
         """Change an open round's row in place, which allows concurrent changes; return whether the condition was met."""
         return self._despite_conflicts(
             lambda: self._rows.update_item(
-                keys.dynamo_open(task),
+                row_keys.dynamo_open(task),
                 run_id,
                 UpdateExpression=expression,
                 ConditionExpression=condition,
@@ -313,30 +314,30 @@ class DynamoTickets:
 
     def ticket(self, run_id: str, round_number: int, ticket: str) -> TicketRow | None:
         """See `TicketStore`."""
-        return self._rows.get(keys.dynamo_tickets(run_id, round_number), ticket, TicketRow)
+        return self._rows.get(row_keys.dynamo_tickets(run_id, round_number), ticket, TicketRow)
 
     def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
         """See `TicketStore`."""
-        rows = map(_ticket, self._rows.items(keys.dynamo_tickets(run_id, round_number)))
+        rows = map(_ticket, self._rows.items(row_keys.dynamo_tickets(run_id, round_number)))
         return sorted(rows, key=lambda row: row.client)
 
     def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
         """See `TicketStore`."""
-        is_new = self._rows.add(keys.dynamo_tickets(run_id, round_number), ticket, row)
+        is_new = self._rows.add(row_keys.dynamo_tickets(run_id, round_number), ticket, row)
         return row if is_new else self.ticket(run_id, round_number, ticket) or row
 
     def change_ticket(
         self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
     ) -> TicketRow:
         """See `TicketStore`."""
-        partition = keys.dynamo_tickets(run_id, round_number)
+        partition = row_keys.dynamo_tickets(run_id, round_number)
         return self._despite_conflicts(lambda: self._rows.change(partition, ticket, TicketRow, change))
 
     def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
         """See `TicketStore`."""
         return self._despite_conflicts(
             lambda: self._rows.update_item(
-                keys.dynamo_tickets(run_id, round_number),
+                row_keys.dynamo_tickets(run_id, round_number),
                 ticket,
                 UpdateExpression="SET #seen = :seen",
                 ConditionExpression="attribute_exists(PK) AND (attribute_not_exists(#seen) OR #seen <> :seen)",
@@ -380,14 +381,14 @@ class DynamoTickets:
     def _counting(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> Sequence[Any]:
         """Build the transaction. Its conditions: the round is open, needs another update, and the ticket is unchanged."""
         counted = checked.model_copy(update={"state": "COUNTED", "receipt": receipt})
-        tickets = keys.dynamo_tickets(opened.run_id, opened.round)
+        tickets = row_keys.dynamo_tickets(opened.run_id, opened.round)
         adding, wanted = "ADD #received :one", "#round = :round AND #received < :goal AND attribute_not_exists(#closed)"
         unchanged = "#body = :standing"
         return [
             {
                 "Update": {
                     "TableName": self._table,
-                    "Key": row_key(keys.dynamo_open(opened.task), opened.run_id),
+                    "Key": row_key(row_keys.dynamo_open(opened.task), opened.run_id),
                     "UpdateExpression": adding,
                     "ConditionExpression": wanted,
                     "ExpressionAttributeNames": _names(adding, wanted),

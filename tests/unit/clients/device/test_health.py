@@ -14,6 +14,7 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
+from edgetrain.common import row_keys
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.fleet.health import assess_health
@@ -62,7 +63,7 @@ def run(machine, source=None, disk=None):
 
 
 def listed(cloud):
-    assert "secret" not in str(cloud.table.rows[keys.DYNAMO_REPORTS])
+    assert "secret" not in str(cloud.table.rows[row_keys.DYNAMO_REPORTS])
     (task,) = list_devices(cloud.devices, cloud.clock()).devices[0].tasks
     return task.assigned_version, task.version, task.health, *task.reasons
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from edgetrain.cli.commands.device import run
+from edgetrain.cli.commands.device_run import run
 from edgetrain.clients.site.policy_file import policy_of
 from edgetrain.errors import SiteInvalid, UsageError
 from edgetrain.models.runtime import programs

@@ -11,6 +11,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.data import read_examples
+from edgetrain.common import row_keys
 from edgetrain.contracts import PublishModelRequest, ReportedRound, RunInput, SiteNotes, SiteOutcome
 from edgetrain.errors import ApiUnavailable, ColumnsDiffer, InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
@@ -270,7 +271,9 @@ def test_a_run_resumes_after_the_work_of_its_sites_has_expired(operator: Operato
     operator.now += (limits.SITE_WORK_DAYS + 2) * 86_400
     for name, site in operator.sites.items():
         site.store.delete([one for prefix in layout.TEMPORARY for one in site.store.versions(prefix)])
-        operator.stores.tickets._client.delete_item(TableName="ledger", Key=row_key(keys.dynamo_site_work(name), RUN))
+        operator.stores.tickets._client.delete_item(
+            TableName="ledger", Key=row_key(row_keys.dynamo_site_work(name), RUN)
+        )
     operator.hand_out(execution="resumed")
     operator.let_work()
     assert operator.waiting.succeeded[-1] == "resumed"

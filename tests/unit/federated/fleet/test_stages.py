@@ -9,7 +9,7 @@ from edgetrain import keys
 from edgetrain.contracts import DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.devices import RefusedInput
 from edgetrain.contracts.drift import Counts, Histogram, Reference, Watch, WatchRow
-from edgetrain.contracts.quality import Comparison, InterfaceChange
+from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups
 from edgetrain.federated.fleet.rollouts import compute_first_percent, stands_still, version_for

@@ -7,7 +7,7 @@ from pycocotools.cocoeval import COCOeval
 
 from edgetrain.common.text.figures import format_percent
 from edgetrain.contracts import Manifest
-from edgetrain.contracts.quality import Findings, Quality, lineage_of
+from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.findings import SHOWN, findings_in, spread_rows, worst_images
 from edgetrain.models.detection.model_choice import LARGE
@@ -184,7 +184,7 @@ def test_a_version_without_counts_is_judged_by_its_metrics():
 
 
 def test_a_lineage_has_no_classes_and_gives_the_same_words():
-    lineage = lineage_of(AQUARIUM)
+    lineage = AQUARIUM.to_lineage()
     assert "fish" in AQUARIUM.model_dump_json()
     assert "fish" not in str(lineage)
     assert verdict_on(version({}, lineage)).sentences() == said(AQUARIUM).sentences()

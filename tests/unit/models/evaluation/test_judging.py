@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import Manifest, MetricSpread
 from edgetrain.contracts.assessment import Assessment, PublishedResult
-from edgetrain.contracts.quality import add_caveats, lineage_of
+from edgetrain.contracts.results import add_caveats
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about, warn_beside_verdict
 from edgetrain.models.evaluation.evaluations import describe_evaluation, join_evaluations
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of, verdict_on
@@ -39,7 +39,7 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
         "Give the rare classes more weight with the task's `class_weight`, or try more rounds (`--rounds`) or another "
         "`--learning-rate`.",
     ]
-    assert verdict_on(version(1, metrics, **lineage_of(found))).sentences() == verdict.sentences()
+    assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()
 
 
 @pytest.mark.parametrize(("found_faults", "has_doubt"), [(46, False), (4, True)])
@@ -90,7 +90,7 @@ def test_versions_are_compared_by_their_first_metric(metric, new, old, words):
         {"test_part": "half"},
         {"epsilon": 3.0},
         {"sites": "a,b"},
-        lineage_of(Assessment(metric="accuracy", examples=9, tested_by="devices")),
+        Assessment(metric="accuracy", examples=9, tested_by="devices").to_lineage(),
     ],
 )
 def test_results_on_other_examples_are_called_so(lineage):
@@ -123,9 +123,9 @@ def test_two_evaluations_by_different_devices_are_not_on_the_same_examples():
 def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live():
     metrics, found = assess(20, 0)
     assert "caveats" not in found.model_dump_json()
-    assert warn_about(version(1, metrics, **lineage_of(found))) is None
+    assert warn_about(version(1, metrics, **found.to_lineage())) is None
     caveat = "3 test examples were trained on."
-    published = version(1, metrics, **lineage_of(add_caveats(found, [caveat, caveat])))
+    published = version(1, metrics, **add_caveats(found, [caveat, caveat]).to_lineage())
     assert verdict_on(published).caveats == (caveat,)
     assert verdict_on(published).summary.endswith(f". {caveat}")
     assert warn_about(published) == f"Warning: its figures may not hold for new examples. {caveat}"
@@ -135,7 +135,7 @@ def test_a_caveat_follows_the_figure_and_is_repeated_when_the_version_goes_live(
 @pytest.mark.parametrize(("learner", "options"), [("trees", 1), ("linear", 0)])
 def test_advice_names_no_option_that_a_learner_refuses(learner, options):
     metrics, found = assess(0, 0)
-    verdict = verdict_on(version(1, metrics, learner=learner, **lineage_of(found)))
+    verdict = verdict_on(version(1, metrics, learner=learner, **found.to_lineage()))
     verdict = add_history(verdict, [{"accuracy": 1.0}, metrics], {}, may_keep_best=False, has_learner=True)
     text = " ".join(verdict.sentences())
     assert (text.count("`--"), text.count("`--rounds`"), "clearly better" in text) == (options, options, True)

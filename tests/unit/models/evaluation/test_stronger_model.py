@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import Manifest, TensorSpec
-from edgetrain.contracts.quality import lineage_of
 from edgetrain.models.evaluation.stronger_model import CLASSIFIERS, DETECTORS
 from edgetrain.models.evaluation.verdicts import verdict_of, verdict_on
 from edgetrain.models.runtime.metrics.assessing import assess_answers
@@ -39,7 +38,7 @@ def judge_classifier(model="efficientnet", shape=(224, 224, 3), right=83, **line
     spec = SPEC.model_copy(update={"model": model, "x": TensorSpec(name="x", shape=shape)})
     truth, metrics = np.arange(100) % 2, {"accuracy": right / 100}
     found = assess_answers(spec, metrics, truth, np.eye(2, dtype="f4")[truth ^ (np.arange(100) >= right)])
-    lineage |= lineage_of(found)
+    lineage |= found.to_lineage()
     return verdict_on(Manifest(task="toy", version=1, created_at="", files=(), metrics=metrics, lineage=lineage))
 
 

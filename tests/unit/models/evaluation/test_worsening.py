@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain.contracts.evaluations import Evaluation
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.worsening import judge_worsening
 
 POOR = {"verdict": Verdict(is_poor=True, summary="")}

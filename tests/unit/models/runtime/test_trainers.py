@@ -12,7 +12,8 @@ from edgetrain.errors import InvalidRunInput, ProgramInvalid, TrainingFailed
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.server.rounds.verification.verify_run import verify_run
-from edgetrain.server.validation.combinations import Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.features import Draft
 from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file

@@ -12,7 +12,7 @@ from edgetrain.models.warm_start.carry import plan_carry
 from edgetrain.models.warm_start.layers import CannotCarry
 from edgetrain.sdk.runs.planning import check_as_caller
 from edgetrain.server.state.run_context import StoredContext
-from edgetrain.server.validation.run import check_plan
+from edgetrain.server.validation.plan import check_plan
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program, put_version

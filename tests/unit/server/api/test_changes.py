@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import Contract
 from edgetrain.contracts.changes import Change
 from edgetrain.deployment.handlers import route_entry
@@ -121,7 +122,7 @@ def test_the_record_names_the_signer_and_each_target_but_no_code(console: Consol
         ("c", "RevokeDevice", {"device": device, "name": "gate"}, "done"),
         ("eve", "SuspendSite", {"site": "north"}, "not_an_operator"),
     ]
-    items = console.cloud.table.rows[keys.DYNAMO_CHANGES].values()
+    items = console.cloud.table.rows[row_keys.DYNAMO_CHANGES].values()
     assert not any(code.partition("-")[0] in str(items) for code in codes)
     assert [
         "eve" in item["body"]["S"] and "refused" in item["body"]["S"] for item in items if "expires_at" in item

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.common import row_keys
 from edgetrain.common.p256 import public_pem
 from edgetrain.contracts import EnrolmentRow, InvitedSite
 from edgetrain.errors import ApiRefused, DeviceNotFound
@@ -44,7 +45,7 @@ def earlier_code(console: Console, kind: str) -> str:
         site=InvitedSite(account=None, tasks=("toy",)) if is_site else None,
     )
     digest = hashlib.sha256(secret_of(code).encode()).hexdigest()
-    TableRows(cloud.table, "table").add(keys.DYNAMO_ENROLMENTS, digest, row)
+    TableRows(cloud.table, "table").add(row_keys.DYNAMO_ENROLMENTS, digest, row)
     return code
 
 

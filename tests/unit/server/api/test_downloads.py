@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts.records import VersionAccess
+from edgetrain.contracts.versions import VersionAccess
 from edgetrain.server.state import version_access
 from tests.helpers.api.gateway import Api
 

@@ -5,10 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.clients.device.api import DeviceApi
 from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.queue import Sighting
+from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import (
     Availability,
@@ -103,7 +104,12 @@ def test_a_request_reads_only_its_page_of_a_large_fleet(console: Console) -> Non
     console.add_device("NAME", "DEVICE-ID")
     console.cloud.devices.put_report(ReportRow(device="DEVICE-ID", report=REPORT, reported_at=JOINED))
     check_in(console, "DEVICE-ID")
-    partitions = (keys.DYNAMO_DEVICES, keys.DYNAMO_DEVICE_NAMES, keys.DYNAMO_REPORTS, keys.dynamo_check_ins("toy"))
+    partitions = (
+        row_keys.DYNAMO_DEVICES,
+        row_keys.DYNAMO_DEVICE_NAMES,
+        row_keys.DYNAMO_REPORTS,
+        row_keys.dynamo_check_ins("toy"),
+    )
     for partition in partitions:
         ((sort, item),) = table.rows.pop(partition).items()
         table.rows[partition] = Copies(partition, sort, item["body"]["S"])
@@ -172,7 +178,7 @@ def test_devices_of_an_earlier_version_are_indexed_a_part_at_a_time(
         row = DeviceRow(
             device=f"id{number}", name=f"old-{number}", public_key="key", enrolled_at=JOINED, is_site=number == 6
         )
-        console.cloud.table.put_item(Item=row_item(keys.DYNAMO_DEVICES, row.device, row))
+        console.cloud.table.put_item(Item=row_item(row_keys.DYNAMO_DEVICES, row.device, row))
     assert console.ask("POST", "/devices", {"name": "old-5"}).error == "name_taken", "it is known before it is indexed"
     pages = [console.ask("GET", "/devices").json]
     console.add_device("new", "id00")

@@ -21,7 +21,7 @@ from edgetrain.server.state.current_task import file_of
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
-from edgetrain.server.validation.run import check_plan
+from edgetrain.server.validation.plan import check_plan
 from edgetrain.storage.base import read_record
 from edgetrain.storage.executions import Execution
 from edgetrain.tasks.builtin.digits import Digits

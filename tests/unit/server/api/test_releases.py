@@ -7,7 +7,6 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
-from edgetrain.contracts.quality import lineage_of
 from edgetrain.errors import PromotionFailed, RequestRefused
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.models.catalogue import Catalogue
@@ -145,7 +144,7 @@ def test_a_detector_that_does_not_beat_a_constant_box_needs_force(console: Conso
 
 
 def test_a_poor_detector_goes_live_with_a_warning_by_every_route(console: Console) -> None:
-    rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.2}, lineage=lineage_of(AQUARIUM))
+    rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.2}, lineage=AQUARIUM.to_lineage())
     begun = console.ask("POST", "/models/objects/promotions", {"version": 2}).json
     rolled = [console.ask("POST", "/models/objects/rollout", {"version": version}).json for version in (2, 1)]
     back = console.ask("POST", "/models/objects/rollback", {"sequence": 2}).json

@@ -10,7 +10,8 @@ from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.clients.device.offers import verify_offer, verify_offered_order
 from edgetrain.common.p256 import is_signed, new_key
 from edgetrain.contracts import DeviceModel
-from edgetrain.contracts.records import RunPromotion, VersionAccess
+from edgetrain.contracts.records import RunPromotion
+from edgetrain.contracts.versions import VersionAccess
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest
 from tests.helpers.api.gateway import Api

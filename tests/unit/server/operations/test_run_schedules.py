@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment
@@ -115,7 +116,7 @@ def test_epsilon_is_charged_for_failed_runs_and_never_renews(cloud):
     cloud.schedules.delete(*cloud.schedules.schedules())
     cloud.set(PRIVATE, total_epsilon=0.3)
     assert cloud.tick(40 * DAY).why.startswith("epsilon 0.3 of 0.3 is spent")
-    expiring = ["expires_at" in item for item in cloud.table.rows[keys.dynamo_attempts("toy")].values()]
+    expiring = ["expires_at" in item for item in cloud.table.rows[row_keys.dynamo_attempts("toy")].values()]
     assert expiring == [False, False, False, True]
 
 
@@ -275,7 +276,7 @@ def test_devices_say_whether_their_data_are_new_and_are_told_when_to_wake(cloud)
         assert cloud.tick(DAY).outcome == (None if is_new else "nothing_new")
         if is_new:
             cloud.train()
-        (awake,) = cloud.rows.all(keys.DYNAMO_APPOINTMENTS, Appointment)
+        (awake,) = cloud.rows.all(row_keys.DYNAMO_APPOINTMENTS, Appointment)
         assert awake.begins_at == (cloud.now + DAY).timestamp() - 120
 
 
@@ -322,7 +323,7 @@ def test_a_removed_schedule_is_charged_and_promotes_nothing(cloud):
     cloud.train(dollars=2)
     (attempt,) = cloud.schedules.attempts("toy")
     assert (attempt.outcome, round(attempt.dollars), len(cloud.executions.known)) == ("skipped", 2, 1)
-    assert cloud.table.rows[keys.DYNAMO_SCHEDULES] == cloud.table.rows[keys.DYNAMO_APPOINTMENTS] == {}
+    assert cloud.table.rows[row_keys.DYNAMO_SCHEDULES] == cloud.table.rows[row_keys.DYNAMO_APPOINTMENTS] == {}
 
 
 @pytest.mark.parametrize(("given", "base"), [({}, None), ({"base_version": "live"}, 1), ({"base_version": 7}, 7)])

@@ -6,6 +6,7 @@ import math
 import pytest
 
 from edgetrain import keys, limits
+from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Drift, HistogramDifference, ReceivedCounts, Reference
@@ -267,7 +268,7 @@ def test_a_long_chart_keeps_each_days_worst_point_and_the_latest(fleet, monkeypa
     assert list_states() == ["learning", "changed", "steady", "steady"]
     monkeypatch.setattr(limits, "MAX_CHART_POINTS", 3)
     assert list_states() == ["changed", "steady"]
-    items = fleet.cloud.table.rows[keys.dynamo_drift("objects", 1)].values()
+    items = fleet.cloud.table.rows[row_keys.dynamo_drift("objects", 1)].values()
     (kept,) = (item for item in items if int(item["expires_at"]["N"]) > fleet.cloud.now + 8 * DAY)
     assert json.loads(kept["body"]["S"])["is_alarming"]
 

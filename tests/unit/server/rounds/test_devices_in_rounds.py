@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.common import row_keys
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import CountedUpdate, Ticket
 from edgetrain.errors import QuorumNotReached, RequestRefused, TransientError
@@ -209,7 +210,7 @@ def test_a_sealed_round_stays_closed_after_its_row_has_expired(mixed: Mixed, dyn
     mixed.train(mixed.cohort())
     mixed.seal()
     del mixed.runs.objects[keys.sealed_round(RUN, 1)]
-    dynamodb.delete_item(TableName="ledger", Key=row_key(keys.dynamo_open("toy"), RUN))
+    dynamodb.delete_item(TableName="ledger", Key=row_key(row_keys.dynamo_open("toy"), RUN))
     mixed.invite(mixed.waiting, execution="second")
     assert (mixed.waiting.succeeded, mixed.stores.tickets.opened("toy", RUN)) == (["second"], None)
 
@@ -219,7 +220,7 @@ def test_a_round_that_is_resumed_after_its_row_has_expired_counts_each_device_on
     mixed.train(mixed.cohort())
     mixed.contributors.contribute(mixed.ticket("d-a"), trained)
     unanswered = mixed.ticket("d-b")
-    dynamodb.delete_item(TableName="ledger", Key=row_key(keys.dynamo_open("toy"), RUN))
+    dynamodb.delete_item(TableName="ledger", Key=row_key(row_keys.dynamo_open("toy"), RUN))
     mixed.invite(mixed.waiting, execution="second")
     assert mixed.contributors.ticket("d-a", "toy") is None
     assert mixed.ticket("d-b").ticket == unanswered.ticket

@@ -4,7 +4,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
-from edgetrain.contracts.quality import RunQuality
+from edgetrain.contracts.results import RunQuality
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.runtime.metrics.evaluation import detections_in

@@ -16,7 +16,7 @@ from edgetrain.contracts import (
     StartRunRequest,
 )
 from edgetrain.errors import DataNotFound, InvalidRunInput, RunInputDiffers, RunTakenOver, TaskChanged, TaskNotBuilt
-from edgetrain.keys import run_id_from
+from edgetrain.ids import checked_id, run_id_from
 from edgetrain.server.rounds.fail_run import fail_run
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.start_run import start_run
@@ -329,5 +329,5 @@ def test_a_program_built_meanwhile_does_not_change_a_run(federation: Federation)
 )
 def test_an_executions_name_becomes_an_id(name: str, run_id: str | None) -> None:
     found = run_id_from(name)
-    assert keys.checked_id(found, "run_id") == found
+    assert checked_id(found, "run_id") == found
     assert found == run_id if run_id else found.startswith("run-")

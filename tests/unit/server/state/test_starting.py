@@ -7,6 +7,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, RunNotFound
+from edgetrain.ids import is_id
 from edgetrain.server.state import starting
 from edgetrain.server.state.run_history import settled
 from edgetrain.server.state.starting import resume_run, start_or_resume
@@ -42,11 +43,11 @@ def test_a_run_without_an_id_is_called_as_its_execution(federation):
     assert started.run_id.startswith("digits-20260304-120000-")
     assert outcome_of(started) == ("started", started.run_id)
     assert inputs(federation) == {started.run_id: {"task": "digits"}}
-    assert keys.is_id(started.run_id)
+    assert is_id(started.run_id)
 
 
 def test_the_longest_ids_give_names_that_step_functions_takes(federation):
-    assert keys.is_id(start_or_resume(federation, {"task": "t" * 64}, now=NOON).run_id)
+    assert is_id(start_or_resume(federation, {"task": "t" * 64}, now=NOON).run_id)
     long = {"task": "digits", "run_id": "r" * 64}
     run = PlayedRun.begin(federation, start_or_resume(federation, long).execution_arn, long)
     run.fail("QuorumNotReached", "x")

@@ -6,7 +6,9 @@ from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
 from edgetrain.contracts.learners import LearnerSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import EdgetrainError
-from edgetrain.server.validation.combinations import CONFLICTS, Draft, check_combinations
+from edgetrain.server.validation.combinations import check_combinations
+from edgetrain.server.validation.conflicts import CONFLICTS
+from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.unused import notes_on_unused
 from tests.helpers.fakes.programs import SPEC

@@ -1,0 +1,136 @@
+"""The options that a device's commands share, and the terms of training that follow from them."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, NamedTuple
+
+import typer
+
+from edgetrain.clients.device.conditions import Condition
+from edgetrain.errors import UsageError
+
+if TYPE_CHECKING:
+    from edgetrain.clients.device.terms import Terms
+
+FOLDER = ".edgetrain-device"
+Folder = Annotated[
+    Path | None,
+    typer.Option(
+        "--folder",
+        envvar="EDGETRAIN_DEVICE_DIR",
+        help="Folder for the device's key, models and images (default: ~/.edgetrain-device).",
+        show_default=False,
+    ),
+]
+Api = Annotated[
+    str | None,
+    typer.Option(
+        "--api", metavar="URL", help="URL of the API, if it has changed since the enrolment.", show_default=False
+    ),
+]
+# The options of training, for `train` and for `run --train`.
+Rounds = Annotated[
+    int | None,
+    typer.Option(min=1, help="End the training after this many rounds (default: no limit).", show_default=False),
+]
+OnlyWhen = Annotated[
+    list[Condition] | None,
+    typer.Option(
+        "--only-when",
+        help="Train only while the machine is charging or idle. Repeat the option to require both.",
+        show_default=False,
+    ),
+]
+MaskKeeper = Annotated[
+    str | None,
+    typer.Option(
+        metavar="KEY",
+        help="Only train in runs with secure aggregation whose mask keeper has this public key.",
+        show_default=False,
+    ),
+]
+MaxEpsilon = Annotated[
+    float | None,
+    typer.Option(
+        metavar="EPSILON",
+        help="Only train with noise that this device or the keeper of --mask-keeper adds, and stop before all its updates together "
+        "exceed this epsilon.",
+        show_default=False,
+    ),
+]
+Delta = Annotated[float | None, typer.Option(help="The delta of --max-epsilon.", show_default="1e-5")]
+AllowCode = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="FILE|SHA256",
+        help="A Python file of the operator that may run here, such as a strategy or a trainer. It gets all your rights: read it "
+        "first. Repeat the option for several files.",
+        show_default=False,
+    ),
+]
+Policy = Annotated[
+    Path | None,
+    typer.Option(
+        metavar="FILE",
+        help="Only train and share counts within a site's policy, and keep its audit log (docs/site_policy.md).",
+        show_default=False,
+    ),
+]
+TestRecent = Annotated[
+    int | None,
+    typer.Option(metavar="N", help="Measure models only on the newest N test examples.", show_default=False),
+]
+NoMetrics = Annotated[
+    bool,
+    typer.Option(
+        "--no-metrics", help="Send no counts and sums about a model's answers, and so hold out no test examples."
+    ),
+]
+
+
+class Permissions(NamedTuple):
+    """The options that say what the device's owner allows."""
+
+    policy: Path | None
+    mask_keeper: str | None
+    max_epsilon: float | None
+    delta: float | None
+    allow_code: list[str] | None
+    no_metrics: bool
+    test_recent: int | None
+
+
+def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str) -> tuple[Path, "Terms"]:
+    """Return the folder with the examples, and what the options for training allow. `option` is the one that gives `data`."""
+    from edgetrain.clients.device.allowed_code import identify_code
+    from edgetrain.clients.device.terms import terms_of_options
+
+    policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics, test_recent = allowed
+    codes = [identify_code(given) for given in allow_code or ()]
+    terms = terms_of_options(
+        task,
+        mask_keeper=mask_keeper,
+        max_epsilon=max_epsilon,
+        delta=delta,
+        codes=tuple(code.sha256 for code in codes),
+        no_metrics=no_metrics,
+        test_recent=test_recent,
+        takes_arrays=not any(code.may_read for code in codes),
+    )
+    if policy is not None:
+        from edgetrain.sdk.sites.device_policy import terms_of_policy
+
+        if mask_keeper is not None or max_epsilon is not None or codes:
+            raise UsageError(
+                "--policy is given with --mask-keeper, --max-epsilon or --allow-code: expected these settings in the policy"
+            )
+        if test_recent is not None:
+            raise UsageError("--policy is given with --test-recent: expected test_recent in the policy")
+        return terms_of_policy(policy, task, data, no_metrics=no_metrics, option=option)
+    if data is None:
+        raise UsageError(f"{option} is missing: expected the folder with your examples")
+    return data, terms
+
+
+def choose_folder(option: Path | None) -> Path:
+    """Return the device's folder: that of `--folder`, or the default in the user's home."""
+    return (option or Path.home() / FOLDER).absolute()

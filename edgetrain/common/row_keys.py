@@ -1,0 +1,183 @@
+"""Build the keys of the state table's rows: partitions (`PK`) and sort keys (`SK`). No other module builds one."""
+
+from typing import Final
+
+DYNAMO_RUNS: Final = "RUNS"
+#: The partition of the tasks' privacy budgets; the sort key is the task.
+DYNAMO_PRIVACY: Final = "PRIVACY"
+DYNAMO_SEAL: Final = "SEAL"
+DYNAMO_VERSION: Final = "VERSION#"
+
+
+def dynamo_round(run_id: str, round_number: int) -> str:
+    """Return the partition of a round's seal."""
+    return f"RUN#{run_id}#ROUND#{round_number:05d}"
+
+
+def dynamo_client(run_id: str, client: str) -> str:
+    """Return the partition of one client's rows in a run. IAM can restrict access by partition, not by sort key."""
+    return f"RUN#{run_id}#CLIENT#{client}"
+
+
+def dynamo_receipt(round_number: int) -> str:
+    return f"ROUND#{round_number:05d}#RECEIPT"
+
+
+def dynamo_refusal(round_number: int) -> str:
+    return f"ROUND#{round_number:05d}#REFUSAL"
+
+
+def dynamo_open(task: str) -> str:
+    """Return the partition of a task's rounds that devices may join; the sort key is the run's id."""
+    return f"OPEN#{task}"
+
+
+#: The sort key, in the same partition, under which earlier versions stored the fleet's size. It is not a valid run id.
+DYNAMO_FLEET: Final = "#FLEET"
+#: The partition of the sample of clients that poll the API.
+DYNAMO_POLLERS: Final = "POLLERS"
+
+
+def dynamo_poller(until: int, name: str) -> str:
+    """Return the sort key of a sampled client. Rows are in the order of their expiry."""
+    return f"{until:012d}#{name}"
+
+
+def dynamo_round_secrets(task: str, run_id: str) -> str:
+    """Return the partition of the secrets of a run's rounds with devices; the sort key is `OpenRound.place`."""
+    return f"{dynamo_open(task)}#{run_id}"
+
+
+def dynamo_tickets(run_id: str, round_number: int) -> str:
+    """Return the partition of a round's tickets."""
+    return f"TICKETS#{run_id}#{round_number:05d}"
+
+
+def dynamo_check_ins(task: str) -> str:
+    """Return the partition of the devices and browsers that ask for work; the sort key is the client's id."""
+    return f"CHECK-INS#{task}"
+
+
+#: The partition of sites; the sort key is the site's name.
+DYNAMO_SITES: Final = "SITES"
+
+
+def site_ticket(site: str) -> str:
+    """Return the sort key of a site's receipt among a round's tickets. No ticket of a device has a slash."""
+    return f"site/{site}"
+
+
+def dynamo_site_work(site: str) -> str:
+    """Return the partition of a site's latest work in each run; the sort key is the run's id."""
+    return f"SITE-WORK#{site}"
+
+
+def dynamo_person(person: str) -> str:
+    """Return the partition of the browsers that a person has added recently."""
+    return f"PERSON#{person}"
+
+
+def dynamo_model(task: str) -> str:
+    return f"MODEL#{task}"
+
+
+def dynamo_feedback(task: str) -> str:
+    """Return the partition of a task's feedback; the sort key is its id."""
+    return f"FEEDBACK#{task}"
+
+
+#: The item in the mask keeper's own table with its encrypted private key.
+KEEPER_KEY: Final = ("KEY", "P-256")
+
+
+def keeper_round(nonce: str, run_id: str, round_number: int) -> tuple[str, str]:
+    """Return the keeper's row that records the clients for which it has answered a round."""
+    return f"RUN#{run_id}#{nonce}", f"ROUND#{round_number:05d}"
+
+
+DYNAMO_DEVICES: Final = "DEVICES"
+#: The devices in the order of their names, and how far those that earlier versions enrolled have been added.
+DYNAMO_DEVICE_NAMES: Final = "DEVICE-NAMES"
+DYNAMO_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
+DYNAMO_ENROLMENTS: Final = "ENROLMENTS"
+#: The record of changes through the API, newest first.
+DYNAMO_CHANGES: Final = "CHANGES"
+#: For each name of a device or a site: which of its codes is valid.
+DYNAMO_NEWEST_CODES: Final = "NEWEST-CODES"
+#: The row of a running `edgetrain doctor --deployed`.
+DYNAMO_DOCTOR: Final = ("DOCTOR", "LEASE")
+DYNAMO_ROLLOUTS: Final = "ROLLOUTS"
+DYNAMO_REPORTS: Final = "DEVICE-REPORTS"
+#: Counts that WatchFleet has not added yet.
+DYNAMO_COUNTS: Final = "COUNTS"
+#: The last judgement of each source of counts; the sort key is from `dynamo_source`.
+DYNAMO_SOURCES: Final = "SOURCES"
+#: The sort keys of these four are from `dynamo_task_entry`.
+DYNAMO_DUE_JUDGEMENTS: Final = "DUE-JUDGEMENTS"
+DYNAMO_ATTENTION: Final = "ATTENTION"
+DYNAMO_SCHEDULES: Final = "SCHEDULES"
+DYNAMO_APPOINTMENTS: Final = "APPOINTMENTS"
+
+
+def dynamo_task_entry(task: str, *names: str | int) -> str:
+    """Return the sort key of one of a task's rows in a partition of all tasks."""
+    return "#".join(map(str, (task, *names)))
+
+
+def dynamo_counts(nanoseconds: int, source: str) -> str:
+    """Return the sort key of received counts. Rows are in the order of their arrival."""
+    return f"{nanoseconds:020d}#{source}"
+
+
+def dynamo_source(source: str, *task_and_version: str | int) -> str:
+    """Return the sort key of a source's last judgement, or the beginning of such keys."""
+    return "#".join(map(str, (source, *task_and_version)))
+
+
+def dynamo_watches(task: str, version: int | str) -> str:
+    """Return the partition of a version's counts; the sort key is the source."""
+    return f"WATCHES#{task}#{version}"
+
+
+def dynamo_drift(task: str, version: int | str) -> str:
+    """Return the partition of a version's judgements; the sort key is from `dynamo_point`."""
+    return f"DRIFT#{task}#{version}"
+
+
+def dynamo_evaluations(task: str, version: int | str) -> str:
+    """Return the partition of a version's evaluations; the sort key is from `dynamo_point`."""
+    return f"EVALUATIONS#{task}#{version}"
+
+
+def dynamo_attempts(task: str) -> str:
+    """Return the partition of the ended attempts of a task's schedules; the sort key is from `dynamo_point`."""
+    return f"ATTEMPTS#{task}"
+
+
+def dynamo_point(at: str, name: str) -> str:
+    """Return a sort key that orders rows by a time in ISO 8601."""
+    return f"{at}#{name}"
+
+
+def dynamo_device_name(name: str, device: str) -> str:
+    """Return a device's sort key among the names. Revoked devices may share their name with another one."""
+    return f"{name}#{device}"
+
+
+def dynamo_newest_code(name: str, *, is_site: bool) -> str:
+    """Return a name's sort key among the valid codes. A device and a site may have the same name."""
+    return f"{'SITE' if is_site else 'DEVICE'}#{name}"
+
+
+def dynamo_report(device: str, task: str) -> str:
+    return f"{device}#{task}"
+
+
+def dynamo_failures(task: str, sequence: int | str) -> str:
+    """Return the partition of the devices on which the version of one roll-out failed."""
+    return f"ROLLOUT#{task}#{sequence}"
+
+
+def dynamo_spent(device: str) -> str:
+    """Return the partition of the tokens with which a device has changed something: each is valid for one change."""
+    return f"SPENT#{device}"

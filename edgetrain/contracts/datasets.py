@@ -1,0 +1,143 @@
+"""The records of an import: its clients' examples, its test set and their encoding."""
+
+from typing import Annotated, Any, Final, Self
+
+from pydantic import Field
+
+from edgetrain.contracts.assessment import Caveats
+from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
+from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
+from edgetrain.contracts.tasks import Kind, TensorSpec
+
+#: In place of a data set's id, if the operator has no data.
+AT_SITES: Final = "at-sites"
+
+
+class ClientData(Contract):
+    """One client's examples in DataBucket."""
+
+    client: Identifier
+    key: str
+    num_examples: int = Field(ge=1)
+    sha256: Sha256
+    #: If not, `num_examples` is 1, and only the trainer's results have their number (`TrainerSpec.counts`).
+    is_counted: bool = Field(default=True, exclude_if=lambda is_counted: is_counted)
+
+    def may_have(self, examples: int) -> bool:
+        """Return whether an update of this client may be of so many examples."""
+        return examples == self.num_examples or not self.is_counted
+
+
+class PictureData(Contract):
+    """Original images for central training: each part as a COCO file and as the manifest of a SageMaker channel.
+
+    A manifest lists the part's COCO file and all its images, whose keys share a prefix.
+    """
+
+    train: FileEntry
+    train_manifest: FileEntry
+    test: FileEntry
+    test_manifest: FileEntry
+    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
+    validation_manifest: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
+
+
+class Encoding(Contract):
+    """The format of stored examples. A program that trains on them must have the same labels, in this order, and the same shapes.
+
+    `version` is that of the readers (`edgetrain.sdk.data.encoding`). `kind` is set if several labels or numbers are learned, and
+    `weighted` if training examples have weights. `columns` is the checksum of a task's encoding of table columns, and
+    `input_settings` are those of its `input_kind`, if that has any.
+    """
+
+    version: int = Field(ge=1)
+    labels: tuple[str, ...]
+    x: TensorSpec
+    y: tuple[TensorSpec, ...]
+    kind: Kind | None = Field(default=None, exclude_if=lambda kind: kind is None)
+    weighted: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    columns: Sha256 | None = Field(default=None, exclude_if=lambda digest: digest is None)
+    input_settings: dict[str, Any] = Field(default_factory=dict, exclude_if=lambda settings: not settings)
+
+
+class DataIndex(Contract):
+    """The result of a data import: one object per client and a test set.
+
+    If the data came with their owners, `client_tests` are the test sets of the single clients, and `test` is a sample of them. `labels` are
+    the data's own, if they define any. `examples_per_label` counts the training examples in the order of `encoding.labels`; for a detector
+    it counts objects, not images. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
+    tables. Data sets of earlier versions have none of the four. `validation` are a detector's images for choosing its score threshold,
+    on which no client trains. Every verdict on this test set repeats its `caveats`. The `earlier_caveats` concern only
+    models that were trained on an earlier data set, or continue such a model.
+
+    A data set from which clients were `erased`, or that was deleted, is retired: objects that it names are missing.
+    """
+
+    task: Identifier
+    dataset_id: Identifier
+    clients: tuple[ClientData, ...]
+    client_tests: tuple[ClientData, ...] = ()
+    test: FileEntry
+    test_examples: int = Field(ge=0)
+    labels: tuple[str, ...] = ()
+    pictures: PictureData | None = None
+    source: dict[str, Any] = Field(default_factory=dict)
+    encoding: Encoding | None = None
+    examples_per_label: tuple[int, ...] = ()
+    notes: tuple[str, ...] = ()
+    columns: tuple[str, ...] = ()
+    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
+    validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
+    erased: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda clients: not clients)
+    caveats: Caveats = ()
+    earlier_caveats: Caveats = ()
+    #: If whole clients are the test set: a number for each row of `test`, which the rows of one client share.
+    test_row_clients: tuple[int, ...] = Field(default=(), exclude_if=lambda clients: not clients)
+    deleted_at: str | None = optional("When `edgetrain prune` deleted it. Only its records are left.")
+
+    @property
+    def is_retired(self) -> bool:
+        """Return whether objects that it names may be missing."""
+        return bool(self.erased or self.deleted_at)
+
+    @property
+    def file_keys(self) -> set[str]:
+        """Return the keys of the files that it names, which may be those of an earlier data set."""
+        common = (self.test, self.validation, *(file for _, file in self.pictures or ()))
+        return {one.key for one in (*self.clients, *self.client_tests)} | {file.key for file in common if file}
+
+    #: The client of each row of `test`. Empty if the test set belongs to no client, and in data sets of earlier versions.
+    test_row_owners: Annotated[tuple[str, ...], SINGLE_EXAMPLES] = Field(default=(), exclude_if=lambda names: not names)
+    #: Each client's part of `examples_per_label`. Of very many clients, only the largest have an entry.
+    labels_by_client: Annotated[dict[str, tuple[int, ...]], SINGLE_EXAMPLES] = Field(
+        default_factory=dict, exclude_if=lambda counts: not counts
+    )
+
+    @property
+    def untrained(self) -> tuple[str, ...]:
+        """Return the classes without training examples."""
+        labels = self.encoding.labels if self.encoding else ()
+        return tuple(name for name, count in zip(labels, self.examples_per_label, strict=False) if not count)
+
+    @property
+    def is_counted(self) -> bool:
+        """Return whether its numbers of examples are known (`ClientData.is_counted`)."""
+        return all(client.is_counted for client in self.clients)
+
+    def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
+        """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""
+        return self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
+
+    @classmethod
+    def without_data(cls, task: str) -> Self:
+        """Return the index of a task whose data are all at sites or on devices. It is not stored."""
+        nothing = FileEntry(name="", key="", sha256="0" * 64, size=0)
+        return cls(task=task, dataset_id=AT_SITES, clients=(), test=nothing, test_examples=0, source={"kind": "sites"})
+
+
+class DatasetPointer(Contract):
+    """The current data import of a task."""
+
+    task: Identifier
+    dataset_id: Identifier
+    index_key: str

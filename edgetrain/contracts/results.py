@@ -1,0 +1,34 @@
+"""What was measured of a model of any kind: a detector has a `Quality`, and any other model an `Assessment`.
+
+`edgetrain.contracts.verdicts` has the same in words.
+"""
+
+from collections.abc import Sequence
+from typing import Annotated, Literal, TypeVar, cast
+
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.base import Contract
+from edgetrain.contracts.quality import Quality, SeenPicture
+from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
+
+#: The results of a model of any kind. Both classes have `tested_by`, `caveats`, `classes`, `by_client`, and the same methods.
+ModelResults = Quality | Assessment
+#: Either of them, for a function that returns the same class as it gets.
+ResultsT = TypeVar("ResultsT", bound=ModelResults)
+
+
+def add_caveats(results: ResultsT, caveats: Sequence[str]) -> ResultsT:
+    """Return a model's results with more caveats, each once."""
+    return cast("ResultsT", results.model_copy(update={"caveats": tuple(dict.fromkeys((*results.caveats, *caveats)))}))
+
+
+#: The sample of a data set that has the images of a report.
+ShownPart = Literal["validation", "test"]
+
+
+class RunQuality(Contract):
+    """`quality.json`: the results of a run's published model, and a detector's worst images, if the run may show any."""
+
+    quality: ModelResults
+    pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()
+    images_of: ShownPart = "test"

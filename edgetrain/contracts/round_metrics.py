@@ -1,0 +1,129 @@
+"""The metrics of a round's model: `evaluated.json` from the cloud, and `reported.json` from sites or devices."""
+
+from typing import Final
+
+from pydantic import Field
+
+from edgetrain.contracts.assessment import Assessment, Caveats
+from edgetrain.contracts.base import Contract, Identifier, RoundNumber, optional
+from edgetrain.contracts.quality import Findings
+from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunctions
+
+#: The most clients, and the most reasons, that a remark lists.
+MAX_LISTED: Final = 5
+
+
+class ClientEvaluation(Contract):
+    """The metrics of the round's model on one client's own test data, and in a personalised run those of the client's own model."""
+
+    client: Identifier
+    examples: int = Field(ge=1)
+    metrics: dict[str, float]
+    personal: dict[str, float] | None = optional()
+
+
+class MetricSpread(Contract):
+    """One metric over the evaluated clients (`edgetrain.models.runtime.metrics.evaluation`)."""
+
+    clients: int = Field(ge=1)
+    mean: float = Field(description="Mean with equal weights for all clients.")
+    weighted_mean: float = Field(description="Mean with equal weights for all examples.")
+    p10: float
+    p50: float
+    p90: float
+    worst: float
+    worst_client: Identifier
+    undefined: int = Field(
+        default=0,
+        ge=0,
+        exclude_if=lambda count: not count,
+        description="Further clients, for which the metric is undefined, such as the recall without a positive example.",
+    )
+
+
+class RoundCost(PricedFunctions):
+    """The cost of a round, and of its run until then, at AWS's list prices (`edgetrain.server.reports.costs`)."""
+
+    round_dollars: float = Field(ge=0)
+    run_dollars: float = Field(ge=0)
+
+    def leaves_room_in(self, budget: float | None, factor: float = 1.0) -> bool:
+        """Return True if another round that costs `factor` times as much as this one fits into a run's budget."""
+        return budget is None or self.run_dollars + factor * self.round_dollars <= budget
+
+
+class BestRound(Contract):
+    """The round with the best `value` of the task's first metric on the validation examples."""
+
+    round: RoundNumber
+    metric: str
+    value: float
+
+
+class EvaluatedRound(Contract):
+    """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
+
+    `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set, with which the
+    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation images
+    if the round may be the run's last.
+    """
+
+    closed: ClosedRound
+    metrics: dict[str, float]
+    evaluated_at: float
+    clients: tuple[ClientEvaluation, ...] = ()
+    spread: dict[str, MetricSpread] = Field(default_factory=dict)
+    personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)
+    cost: RoundCost | None = None
+    statistics: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)
+    min_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
+    doubt_score: float | None = optional()
+    best: BestRound | None = optional("With `keep` `best`: the best round until this one.")
+    importance: dict[str, float] | None = optional("For trees: the largest shares that columns have of the gain.")
+    #: True if sites or devices will report this model's metrics (`ReportedRound`).
+    is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
+
+
+class ReportedRound(Contract):
+    """`reported.json`: the metrics of a round's model on the test sets of sites or devices, as reported. Nobody can recompute them.
+
+    `metrics` are those of all `examples` of these `sites` or `devices` together. If there are none, `why` has the reason. `left_out` says
+    by client why its tally is not in the sum. `clients` are the sites that also share their own metrics.
+    `min_score` and `doubt_score` are a detector's thresholds, chosen on the same examples.
+
+    A run without rounds has its results in this record, also those on the imported test set; `min_score` is then the version's.
+    """
+
+    round: RoundNumber
+    metrics: dict[str, float]
+    examples: int = Field(ge=0)
+    sites: tuple[Identifier, ...]
+    devices: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda devices: not devices)
+    left_out: dict[Identifier, str] = Field(default_factory=dict, exclude_if=lambda reasons: not reasons)
+    why: str | None = optional()
+    deviation: float | None = optional(
+        "If sites have added noise: its standard deviation in `metrics`. `examples` has noise, too."
+    )
+    clients: tuple[ClientEvaluation, ...]
+    spread: dict[str, MetricSpread]
+    personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)
+    min_score: float | None = optional()
+    doubt_score: float | None = optional()
+    findings: Findings | None = optional("What the score threshold of a run's last detector gives.")
+    assessment: Assessment | None = optional("What the tallies show about a run's last model, if it is no detector.")
+    caveats: Caveats = ()
+
+    def remarks(self) -> list[str]:
+        """Return a line for each reason why clients were left out of the metrics, and one that explains missing metrics."""
+        clients: dict[str, list[str]] = {}
+        for client, reason in self.left_out.items():
+            clients.setdefault(reason, []).append(client)
+        remarks = []
+        for reason, names in list(clients.items())[:MAX_LISTED]:
+            listed = ", ".join(names[:MAX_LISTED])
+            if len(names) > MAX_LISTED:
+                listed += f" and {len(names) - MAX_LISTED} more"
+            remarks.append(f"{listed} left out of the metrics: {reason}")
+        if self.why is not None:
+            remarks.append(f"no reported metrics: {self.why}")
+        return remarks

@@ -1,0 +1,243 @@
+"""The records of a round's training.
+
+It writes `cohort.json` (the clients that train), `sealed.json` (the updates that count) and `closed.json` (the new model).
+"""
+
+from typing import Final, Literal, Self
+
+from pydantic import Field
+
+from edgetrain import limits
+from edgetrain.contracts.base import Contract, Identifier, RoundNumber, Sha256, optional
+from edgetrain.contracts.client_sides import CountedUpdate
+from edgetrain.contracts.datasets import ClientData
+from edgetrain.contracts.privacy.clients import RoundPrivacy, SpentPrivacy
+from edgetrain.contracts.privacy.masks import MaskedBytes
+from edgetrain.contracts.sites.answers import SiteOutcome
+from edgetrain.contracts.tunable import OwnFigures
+from edgetrain.errors import UpdateRefused
+
+REFUSAL_CHARACTERS: Final = 1000
+#: The kind of client that trained: a Lambda function, an enrolled device, a person's browser, or a site.
+ClientKind = Literal["lambda", "device", "browser", "site"]
+
+
+def is_remote(kind: ClientKind) -> bool:
+    """Return whether clients of this kind train on their own machines, and not in the operator's functions."""
+    return kind != "lambda"
+
+
+class NumberFormat(Contract):
+    """The fixed-point format of a round's sums, set before the training. `masked_bytes` is only present if updates are masked."""
+
+    cohort_size: int = Field(ge=1, le=limits.MAX_COHORT)
+    max_abs_delta: float
+    max_examples: int
+    fraction_bits: int
+    masked_bytes: MaskedBytes | None = Field(
+        default=None,
+        exclude_if=lambda size: size is None,
+        description="With secure aggregation: bytes per whole number of an update.",
+    )
+    masked_noise: int | None = Field(
+        default=None,
+        exclude_if=lambda noise: noise is None,
+        description="With secure aggregation and privacy: standard deviation of the noise that the mask keeper adds, in steps of the sum.",
+    )
+
+
+class ModelPointer(Contract):
+    """A global model in RunsBucket, or its statistics."""
+
+    key: str
+    sha256: Sha256
+
+
+class StatePointer(Contract):
+    """One array of a strategy's state after a round: raw little-endian float64, tensors in the global model's order."""
+
+    name: str
+    key: str
+    sha256: Sha256
+
+
+class ClientBatch(Contract):
+    """Clients that one invocation trains, one after the other (an item of the Distributed Map)."""
+
+    index: int = Field(ge=0)
+    clients: tuple[Identifier, ...] = Field(min_length=1)
+
+
+class Cohort(Contract):
+    """`cohort.json`: the clients that train in this round, their data and the number format.
+
+    `clients` are those that functions train. Devices join while the round is open, as many as `number_format` has room for.
+
+    It is written once, and read again by an execution that resumes the run. The deadline differs then, so it is passed
+    with the execution (`SelectedCohort.deadline`).
+    """
+
+    run_id: Identifier
+    round: RoundNumber
+    clients: tuple[ClientData, ...]
+    base: ModelPointer
+    number_format: NumberFormat
+    started_at: float
+    #: The rates of this round, if the run has schedules for them. Otherwise those of the run apply (`edgetrain.federated.schedules`).
+    client_learning_rate: float | None = None
+    server_learning_rate: float | None = None
+    privacy: RoundPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
+    #: If clients keep state: the last counted update of each that has trained before.
+    last_updates: dict[Identifier, CountedUpdate] = Field(default_factory=dict, exclude_if=lambda updates: not updates)
+
+    @property
+    def seeded_privacy(self) -> RoundPrivacy | None:
+        """Return the privacy settings if the round needs the run's secret: not if clients or the mask keeper add the noise."""
+        if self.privacy is None or self.privacy.where == "client" or self.number_format.masked_noise is not None:
+            return None
+        return self.privacy
+
+    def member(self, client: str) -> ClientData | None:
+        """Return a client's data, or None if the client is not in this cohort."""
+        return next((member for member in self.clients if member.client == client), None)
+
+
+class Receipt(Contract):
+    """The state table's row that confirms a client's stored update, or its evaluation counts in the final evaluation."""
+
+    run_id: Identifier
+    round: RoundNumber
+    client: Identifier
+    key: str
+    version_id: str
+    sha256: Sha256
+    size: int = Field(ge=0)
+    num_examples: int
+    loss: float | None = None
+    train_metrics: OwnFigures | None = optional()
+    seconds: float | None = None
+    kind: ClientKind = "lambda"
+    #: True for a device that has test examples, and shares their tally.
+    can_measure: bool = Field(default=False, exclude_if=lambda can: not can)
+
+
+class Refusal(Contract):
+    """The state table's row of an update that does not count. `error` is a class name of `errors`."""
+
+    run_id: Identifier
+    round: RoundNumber
+    client: Identifier
+    error: str
+    message: str
+    kind: ClientKind = "lambda"
+
+    @classmethod
+    def of(cls, run_id: str, round_number: int, error: UpdateRefused, kind: ClientKind = "lambda") -> Self:
+        """Return the row for a refused update. The message is truncated, because it may quote long text from the uploaded file."""
+        return cls(
+            run_id=run_id,
+            round=round_number,
+            client=error.client,
+            error=type(error).__name__,
+            message=str(error)[:REFUSAL_CHARACTERS],
+            kind=kind,
+        )
+
+
+class Tile(Contract):
+    """The part of a round's aggregation that one function computes: the accepted updates from `start` up to, but excluding, `stop`.
+
+    A robust rule, such as the median, needs all updates at once, so its tile covers the corresponding fraction of the parameters.
+    """
+
+    index: int = Field(ge=0)
+    start: int = Field(ge=0)
+    stop: int = Field(ge=1)
+
+
+class PricedFunctions(Contract):
+    """The architecture and memory of a round's Lambda functions, which determine their price. Defaults are not stored."""
+
+    architecture: Literal["x86_64", "arm64"] = Field(
+        default="x86_64", exclude_if=lambda architecture: architecture == "x86_64"
+    )
+    #: The settings `client_memory_size` and `server_memory_size`. Earlier versions did not write them.
+    client_mb: int = Field(default=limits.LAMBDA_VCPU_MB, ge=1, exclude_if=lambda mb: mb == limits.LAMBDA_VCPU_MB)
+    server_mb: int = Field(default=limits.LAMBDA_VCPU_MB, ge=1, exclude_if=lambda mb: mb == limits.LAMBDA_VCPU_MB)
+
+
+class SealedRound(PricedFunctions):
+    """`sealed.json`: the final list of the updates that count in a round. It is written once, so later updates are ignored."""
+
+    run_id: Identifier
+    round: RoundNumber
+    accepted: tuple[Receipt, ...]
+    refused: tuple[Refusal, ...]
+    tiles: tuple[Tile, ...]
+    sealed_at: float
+    #: Number of devices and browsers that had a ticket. Those that sent nothing are neither accepted nor refused.
+    tickets: int = Field(default=0, ge=0)
+    #: Unless the round is private: the number of tickets that were returned or abandoned, and the clients that were still working.
+    lost: int = Field(default=0, ge=0, exclude_if=lambda lost: not lost)
+    late: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda late: not late)
+    #: With secure aggregation: the accepted clients' seeds, which only the mask keeper can open.
+    seeds: dict[Identifier, str] = Field(default_factory=dict, exclude_if=lambda seeds: not seeds)
+    sites: tuple[SiteOutcome, ...] = Field(default=(), exclude_if=lambda sites: not sites)
+
+
+class TileResult(Contract):
+    """One tile's partial sum: raw little-endian int64, tensors in the global model's order, then the wholes of statistics
+    (`edgetrain.federated.sums.large_numbers`). Earlier versions wrote no wholes, and no `size`.
+
+    For a robust rule it is the combination of all updates for the tile's parameters, as raw little-endian float64. The other
+    fields describe the tile's own updates in either case.
+    """
+
+    tile: Tile
+    key: str
+    version_id: str
+    sha256: Sha256
+    size: int | None = None
+    examples: int = Field(ge=0)
+    weight: int = Field(ge=0)
+    accepted: tuple[Identifier, ...]
+    refused: tuple[Refusal, ...]
+    #: With an adaptive clip norm: the number of accepted updates that were below it.
+    unclipped: int | None = Field(default=None, exclude_if=lambda count: count is None)
+
+
+class UpdateEntry(Contract):
+    """An update that is part of a round's average."""
+
+    client: Identifier
+    key: str
+    version_id: str
+    sha256: Sha256
+    num_examples: int
+    kind: ClientKind = "lambda"
+
+
+class ClosedRound(Contract):
+    """`closed.json`: the result of a round, and the objects from which it was made.
+
+    Three checksums chain a run's records. `previous_sha256` is that of the previous round's `closed.json`, or of `run.json` in the first
+    round. `cohort_sha256` and `sealed_sha256` are those of this round's `cohort.json` and `sealed.json`. Earlier versions wrote none.
+    With secure aggregation, `masks` points to the mask keeper's answer, which is needed to unmask the sum of the updates.
+    """
+
+    round: RoundNumber
+    base: ModelPointer
+    next: ModelPointer
+    updates: tuple[UpdateEntry, ...]
+    refused: tuple[Refusal, ...]
+    examples: int
+    train_loss: float | None
+    train_metrics: OwnFigures | None = optional()
+    started_at: float
+    closed_at: float
+    state: tuple[StatePointer, ...] = ()
+    privacy: SpentPrivacy | None = Field(default=None, exclude_if=lambda privacy: privacy is None)
+    previous_sha256: Sha256 | None = None
+    cohort_sha256: Sha256 | None = None
+    sealed_sha256: Sha256 | None = None
+    masks: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)

@@ -1,0 +1,258 @@
+"""How a task trains: the settings of its clients, and its defaults for runs and central trainings."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, Literal, Self, TypeVar
+
+from pydantic import BaseModel, Field, model_validator
+
+from edgetrain import limits
+from edgetrain.contracts.base import Contract, optional
+from edgetrain.contracts.client_sides import AUXILIARY, ClientHalf, GroupShape
+from edgetrain.contracts.privacy.examples import SMALLEST, ExamplePrivacy
+from edgetrain.contracts.tunable import OwnValues
+
+Settings = TypeVar("Settings", bound=BaseModel)
+#: The optimiser of a central training (`training_jobs.optimizer`).
+CentralOptimizer = Literal["adam", "muon"]
+#: The optimiser of a client. It starts anew in each round, except for `shared_moments`.
+OptimizerName = Literal["sgd", "adam", "adamw", "rmsprop"]
+#: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`, which is the paper's.
+OPTIMIZERS: Final[dict[OptimizerName, dict[str, float]]] = {
+    "sgd": {"momentum": 0.0, "nesterov": False, "weight_decay": 0.0},
+    "adam": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-8, "weight_decay": 0.0},
+    "adamw": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-7, "weight_decay": 0.004},
+    "rmsprop": {"beta_2": 0.9, "momentum": 0.0, "optimizer_epsilon": 1e-7, "weight_decay": 0.0},
+}
+#: The group of auxiliary tensors with Adam's second moments (`edgetrain.federated.strategies.shared_moments`), and their prefix.
+ADAM: Final = "adam"
+MOMENTS: Final = ADAM + AUXILIARY
+#: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.models.runtime.norm_statistics`).
+NormStatistics = Literal["average", "local"]
+
+
+class Schedule(Contract):
+    """A change of the learning rate from round to round (equations: `edgetrain.federated.schedules`)."""
+
+    name: Literal["constant", "cosine", "exponential", "step"]
+    final: float | None = Field(default=None, ge=0, le=1)
+    gamma: float | None = Field(default=None, gt=0, le=1)
+    every: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS)
+    warm_up: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS, exclude_if=lambda rounds: rounds is None)
+
+    @model_validator(mode="after")
+    def _fits_its_name(self) -> Self:
+        for field, names in SCHEDULE_FIELDS.items():
+            given = getattr(self, field) is not None
+            if given and self.name not in names:
+                raise ValueError(f"{field} is for {' and '.join(names)}, not for {self.name}")
+            if not given and self.name in names:
+                raise ValueError(f"{self.name} needs {field}")
+        return self
+
+
+#: Field of a schedule -> the kinds of schedule that need it. The others refuse it.
+SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step"), "every": ("step",)}
+
+
+class OptimizerSettings(Contract):
+    """Settings of some optimisers (`edgetrain.models.runtime.optimizers`). Without a value, the optimiser's default applies."""
+
+    momentum: float | None = optional("For sgd and rmsprop.", ge=0, lt=1)
+    nesterov: bool | None = optional("For sgd with momentum.")
+    weight_decay: float | None = optional(
+        "Each step shrinks the weights by this times the learning rate.", ge=0, le=100
+    )
+    beta_1: float | None = optional("For adam and adamw: decay of the first moment.", ge=0, lt=1)
+    beta_2: float | None = optional(
+        "For adam, adamw and rmsprop (Keras's rho): decay of the second moment.", ge=0, lt=1
+    )
+    optimizer_epsilon: float | None = optional("For adam, adamw and rmsprop: Keras's epsilon.", gt=0)
+
+
+class ClientSettings(OptimizerSettings):
+    """Training settings of a client (`edgetrain.models.runtime.training_program`, `edgetrain.models.runtime.steps`).
+
+    A client trains for `epochs` epochs, for `steps` steps, or with `full_batch` for one step on all its data (FedSGD).
+    """
+
+    epochs: int = Field(default=1, ge=1, le=1000, description="Ignored with `steps` or `full_batch`.")
+    steps: int | None = Field(default=None, ge=1, le=limits.MAX_CLIENT_STEPS)
+    batch_size: int = Field(default=20, ge=1, le=65_536, description="Ignored with `full_batch`.")
+    full_batch: bool = False
+    shuffle: bool = Field(default=True, description="Whether each epoch reads the examples in a new random order.")
+    optimizer: OptimizerName = "sgd"
+    learning_rate: float = Field(default=0.1, gt=0, le=100)
+    schedule: Schedule | None = None
+    proximal_mu: float = Field(default=0.0, ge=0, le=100, description="FedProx.")
+    clip_norm: float | None = Field(
+        default=None, gt=0, le=1e9, description="Maximum norm of a step's gradient over all tensors."
+    )
+    mirror: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="For detectors: flip half of the images horizontally.",
+    )
+    views: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="For detectors: train on a new random view of each image in each epoch.",
+    )
+    shared_moments: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="Adam's second moments are auxiliary tensors of the global model and of an update.",
+    )
+    example_privacy: ExamplePrivacy | None = optional(
+        "Train by DP-SGD for `steps` steps, and send no loss (docs/privacy.md). `batch_size` and `shuffle` are ignored."
+    )
+    strategy: ClientHalf | None = optional(
+        "The client side of the run's strategy. A task cannot set it (docs/strategies.md)."
+    )
+    tunable: OwnValues | None = optional("Values of the settings that a trainer declares (docs/own_trainer.md).")
+
+    @property
+    def further(self) -> Mapping[str, GroupShape]:
+        """Return the groups of auxiliary tensors that the global model and an update have."""
+        if self.shared_moments:
+            return {ADAM: "weights"}
+        return {} if self.strategy is None else self.strategy.further
+
+    @property
+    def has_state(self) -> bool:
+        """Return whether clients keep state between rounds."""
+        return self.strategy is not None and self.strategy.has_state
+
+    @property
+    def is_personal(self) -> bool:
+        """Return whether each client has a model of its own."""
+        return self.strategy is not None and self.strategy.is_personal
+
+    @model_validator(mode="after")
+    def _has_its_steps(self) -> Self:
+        if self.without_steps is not None:
+            raise ValueError(self.without_steps)
+        return self
+
+    @property
+    def without_steps(self) -> str | None:
+        """Return a sentence if the settings have `example_privacy`, but do not determine its privacy loss."""
+        if self.example_privacy is None or (self.steps is not None and not self.full_batch):
+            return None
+        return "example_privacy is set: expected a number of steps, and no full_batch"
+
+    def changed(self, given: Mapping[str, Any]) -> Self:
+        """Return the settings with these values. Earlier settings that contradict them, or are for another optimiser, are removed."""
+        own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
+        removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())
+        if given.get("momentum") == 0:
+            removed["nesterov"] = None
+        if "epochs" in given:
+            removed["steps"] = None
+        if given.keys() & {"epochs", "steps", "batch_size"}:
+            removed["full_batch"] = False
+        own_values = {"tunable": {**(self.tunable or {}), **given["tunable"]} or None} if "tunable" in given else {}
+        return self.model_copy(update={**removed, **given, **own_values})
+
+    @property
+    def of_optimizer(self) -> dict[str, float]:
+        """Return the settings of the optimiser, with its defaults."""
+        defaults = OPTIMIZERS[self.optimizer]
+        return {
+            name: default if getattr(self, name) is None else getattr(self, name) for name, default in defaults.items()
+        }
+
+    @property
+    def unusable(self) -> str | None:
+        """Return a sentence about a setting that the optimiser would ignore, or None."""
+        for name in OptimizerSettings.model_fields:
+            if getattr(self, name) is not None and name not in OPTIMIZERS[self.optimizer]:
+                owners = " or ".join(optimizer for optimizer, own in OPTIMIZERS.items() if name in own)
+                return f"{name} is set, and the optimizer is {self.optimizer}: expected the optimizer {owners}"
+        return "nesterov is true: expected a momentum, too" if self.nesterov and not self.momentum else None
+
+
+class FedSgd(Contract):
+    """Defaults for clients that differ: each takes one step on all its examples, and the server applies Muon to their mean."""
+
+    rounds: int = Field(default=100, ge=1, le=limits.MAX_ROUNDS)
+    clients_per_round: int = Field(default=100, ge=1, le=limits.MAX_COHORT)
+    server_learning_rate: float = Field(default=0.1, gt=0, le=10)
+    weight_decay: float = Field(
+        default=0.0, ge=0, le=100, description="This times the weights is added to the gradient."
+    )
+    label_deviation: float | None = optional(
+        "For a squared error: the labels' standard deviation, by which gradients are scaled.", gt=0
+    )
+
+    def make_client_settings(self) -> dict[str, Any]:
+        """Return settings with which an update is -0.04 (g + weight_decay w), for the gradient g on labels with a deviation of 1.
+
+        Adam's first step is g / (|g| + epsilon / sqrt(1 - beta_2)), here g / (|g| + 100). That is nearly linear, so the clients' mean is
+        the gradient of all examples. Unlike with SGD, the labels' unit stays out of the weight decay, and outliers cannot exceed a bound.
+        """
+        unit = 1 if self.label_deviation is None else 2 * self.label_deviation**2
+        return {
+            "full_batch": True,
+            "optimizer": "adamw",
+            "learning_rate": 4.0,
+            "beta_2": 0.99,
+            "optimizer_epsilon": float(f"{10 * unit:.3g}"),
+            "weight_decay": float(f"{self.weight_decay / 100:.6g}"),
+            "schedule": Schedule(name="constant"),
+        }
+
+
+class RunDefaults(Contract):
+    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`, or FedAvgM with at most this `momentum`."""
+
+    rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
+    momentum: float | None = Field(default=None, ge=0, lt=1)
+    strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
+    sampling_rate: float | None = optional("For runs with `example_privacy`.", ge=SMALLEST, le=1)
+    clients_per_round: int | None = optional("Fewer if the data have fewer.", ge=1, le=limits.MAX_COHORT)
+    max_device_examples: int | None = optional(ge=1, le=limits.DEFAULT_MAX_EXAMPLES)
+    fedsgd: FedSgd | None = optional("Replaces the other defaults, unless a setting of the run conflicts with it.")
+
+    @model_validator(mode="after")
+    def _has_one_strategy(self) -> Self:
+        if self.momentum is not None and self.strategy is not None:
+            raise ValueError(f"momentum is for fedavgm: expected none beside the strategy {self.strategy}")
+        return self
+
+    def for_cohorts(self, sizes: Sequence[int], per_round: int) -> Self:
+        """Return the defaults for rounds with `per_round` of the clients that have these numbers of examples.
+
+        Momentum m makes steps 1 / (1 - m) times as long. That is safe only as far as the mean of k clients has less noise than a single
+        client, by a factor of sqrt(k). Unequal clients count as fewer: k is Kish's effective sample size.
+        """
+        if self.momentum is None:
+            return self
+        counted = max(1.0, per_round * sum(sizes) ** 2 / (len(sizes) * sum(size * size for size in sizes)))
+        return self.model_copy(update={"momentum": min(self.momentum, round(1 - counted**-0.5, 2))})
+
+
+class TrainingDefaults(Contract):
+    """A task's own defaults for these fields of a central training's input.
+
+    With `examples_seen`, a training has as many epochs as it needs to see that many examples, and `epochs` is the most.
+    """
+
+    epochs: int = Field(ge=1, le=10_000)
+    batch_size: int = Field(ge=1, le=65_536)
+    learning_rate: float = Field(gt=0, le=10)
+    patience: int = Field(ge=0, le=10_000)
+    mirror: bool = False
+    views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    optimizer: CentralOptimizer | None = Field(default=None, exclude_if=lambda name: name is None)
+    examples_seen: int | None = Field(default=None, ge=1, exclude_if=lambda count: count is None)
+
+    def for_examples(self, count: int) -> Self:
+        """Return the defaults for `count` training examples, with a fixed number of epochs."""
+        if self.examples_seen is None:
+            return self
+        epochs = min(self.epochs, max(limits.MIN_EPOCHS, round(self.examples_seen / count)))
+        return self.model_copy(update={"epochs": epochs, "examples_seen": None})
+
+    def fill(self, settings: Settings) -> Settings:
+        """Return a training's input or hyperparameters with these values in the fields that were not given."""
+        return settings.model_copy(update=self.model_dump(exclude={"examples_seen", *settings.model_fields_set}))

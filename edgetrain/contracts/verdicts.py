@@ -1,0 +1,71 @@
+"""What users are told about a version: how good it is, and how it compares with the one in use."""
+
+from pydantic import Field
+
+from edgetrain.contracts.assessment import Assessment, ClientResults
+from edgetrain.contracts.base import Document, optional
+from edgetrain.contracts.quality import Quality
+
+
+class Verdict(Document):
+    """How good a model is, in words (docs/runs.md#how-good-a-model-is)."""
+
+    is_poor: bool = Field(
+        description="True for a poor detector, and for another model that does not beat the constant answer."
+    )
+    summary: str = Field(description="Its result, and on which examples.")
+    training: str | None = Field(
+        default=None, description="For a detector: whether it fails on its training images, or why that is unknown."
+    )
+    advice: str | None = Field(default=None, description="What to try; null unless there is a warning.")
+    warning: str | None = Field(
+        default=None,
+        description="Shown whenever the version goes live, if it is poor or never gives one of its classes.",
+    )
+    quality: Quality | None = Field(default=None, description="A detector's counts; null if it has only metrics.")
+    assessment: Assessment | None = Field(default=None, description="The same for any other model.")
+    remarks: tuple[str, ...] = Field(
+        default=(),
+        description="A stronger model for a weak one. Of a run: its weakest client, and a clearly better round.",
+    )
+    caveats: tuple[str, ...] = Field(
+        default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."
+    )
+
+    @property
+    def by_client(self) -> ClientResults | None:
+        """Return the results by client, if they are known."""
+        results = self.quality or self.assessment
+        return None if results is None else results.by_client
+
+    def sentences(self, *, is_promoted: bool = False) -> list[str]:
+        """Return what is said at the end of a training or a run. A detector's summary calls it poor, so a warning needs a promotion."""
+        warning = self.warning if is_promoted or self.assessment is not None else None
+        return [*filter(None, (self.summary, self.training, warning, self.advice)), *self.remarks]
+
+
+class InterfaceChange(Document):
+    """The differences in input and answers between a version and the one in use (docs/predictions.md#a-change-of-interface)."""
+
+    other_version: int
+    added_columns: tuple[str, ...] = ()
+    removed_columns: tuple[str, ...] = ()
+    changed_columns: tuple[str, ...] = Field(default=(), description="With another kind, unit or notation, or no gaps.")
+    added_classes: tuple[str, ...] = ()
+    removed_classes: tuple[str, ...] = ()
+    refuses_input: bool = Field(description="Whether it would refuse input that the other version answers.")
+    summary: str
+
+
+class Comparison(Document):
+    """A version's result beside that of another one, such as the one in use (docs/predictions.md#before-a-version-goes-live)."""
+
+    version: int
+    other_version: int
+    metric: str | None = Field(default=None, description="Null if they cannot be compared.")
+    value: float | None = None
+    other_value: float | None = None
+    is_same_data: bool = Field(default=False, description="Whether both were measured on the same examples.")
+    is_worse: bool = False
+    summary: str
+    interface_change: InterfaceChange | None = optional("Set if its input or its classes differ.")

@@ -1,0 +1,70 @@
+"""The records of a published version: its manifest, who may download it, and whether it is live."""
+
+from typing import Any, Literal
+
+from pydantic import Field
+
+from edgetrain import keys
+from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
+from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
+from edgetrain.contracts.metrics import CLIENT_MEANS
+
+
+class GoldenTest(Contract):
+    """The expected detections in a test image among a version's files. Devices test a version with it before they use it.
+
+    Rows [class, score, xmin, ymin, xmax, ymax]. A score may be off by `score_tolerance`, an edge by `box_tolerance`: machines round
+    differently.
+    """
+
+    picture: str
+    detections: tuple[tuple[int, float, float, float, float, float], ...] = Field(min_length=1)
+    score_tolerance: float = Field(default=0.05, ge=0, le=1)
+    box_tolerance: float = Field(default=0.03, ge=0, le=1)
+
+
+class Manifest(Contract):
+    """A published version: its files, its metrics and its origin."""
+
+    format: Literal[1] = 1
+    task: Identifier
+    version: int = Field(ge=1)
+    created_at: str
+    files: tuple[FileEntry, ...]
+    metrics: dict[str, float]
+    lineage: dict[str, Any]
+    #: The self-test for devices. Only pretrained detectors have one, and those that earlier releases have trained centrally.
+    golden: GoldenTest | None = None
+
+    @property
+    def has_trainer(self) -> bool:
+        """Return whether the version was trained by a task's own code."""
+        return any(file.name == keys.TRAINER_FILE for file in self.files)
+
+    @property
+    def trainer_min_score(self) -> float | None:
+        """Return the score threshold, if the version is a trainer's detector."""
+        score = self.lineage.get(TRAINER_MIN_SCORE)
+        return score if isinstance(score, float) else None
+
+    @property
+    def client_means(self) -> tuple[str, ...]:
+        """Return the metrics that are means of the clients' values. If an earlier manifest lists none, all of a trainer's are."""
+        return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
+
+
+class VersionAccess(Contract):
+    """`access.json`: an operator's decision whether everybody who can sign in may download a version."""
+
+    is_open: bool
+    decided_at: str
+
+
+class ServedPointer(Contract):
+    """`served.json`: the version of a task that its endpoint serves, as it was promoted (docs/adr/0008)."""
+
+    task: Identifier
+    version: int = Field(ge=1)
+    #: The checksum of the version's manifest, which contains the checksum of every file.
+    manifest_sha256: Sha256
+    promoted_at: str

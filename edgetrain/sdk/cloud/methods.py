@@ -1,0 +1,92 @@
+"""The methods of `Deployment` for its stacks: outputs, logs, set-up and health."""
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING
+
+from edgetrain.sdk.session import Session
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.documents import (
+        DoctorDocument,
+        DoctorFinding,
+        LogLine,
+        SetupDocument,
+    )
+
+
+class CloudMethods:
+    """A base class of `Deployment`."""
+
+    _session: Session
+
+    def outputs(self, *, check: bool = False) -> Mapping[str, str]:
+        """Return the outputs of the stacks, such as `StateMachineArn` and `ApiUrl`.
+
+        Raises:
+            NotDeployed: With `check`, if the storage or the federation is not deployed.
+        """
+        from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
+
+        flat = read_outputs(self._session.connection)
+        if check:
+            Outputs.parse(flat, self._session.connection)
+        return flat
+
+    def api_url(self) -> str:
+        """Return the URL of the HTTP API (docs/api.md), for which `users.token` returns a token.
+
+        Raises:
+            NotDeployed: The API is not deployed.
+        """
+        from edgetrain.sdk.cloud.outputs import require
+
+        flat = self.outputs()
+        require(flat, ("ApiUrl",), "the API is", self._session.connection)
+        return flat["ApiUrl"]
+
+    def logs(self, function: str | None = None, *, minutes: float = 60, follow: bool = False) -> "Iterator[LogLine]":
+        """Return the log lines of the Lambda functions by time, each with its `function`, `timestamp` and `message`.
+
+        Args:
+            function: The name of a function's state or route, such as `TrainClient`. Default: all functions.
+            minutes: How far the lines go back.
+            follow: Whether new lines follow, without end.
+
+        Raises:
+            UsageError: No function has this name.
+        """
+        from edgetrain.sdk.cloud.logs import LogReader, choose, follow_logs, log_groups
+
+        connection = self._session.connection
+        groups = choose(log_groups(connection), function)
+        reader = LogReader(connection.client("logs"), groups, since=time.time() - 60 * minutes)
+        return follow_logs(reader, interval=self._session.poll_interval) if follow else iter(reader.read())
+
+    def setup(self, operator: str | None = None) -> "SetupDocument":
+        """Finish a deployment: register the first detector, import the sample digits, publish the web app, and invite an operator.
+
+        It leaves out what is not deployed, and never replaces data, versions or passwords, so it can be repeated.
+
+        Args:
+            operator: The name of a person who may manage the deployment in the console. The result has the generated password.
+
+        Raises:
+            UsageError: The operator's name is invalid, or belongs to a machine user.
+            NotDeployed: An operator is given, but the web app is not deployed.
+        """
+        from edgetrain.sdk.cloud.setup import set_up
+
+        return set_up(self._session.connection, self._session.reporter.note, operator)
+
+    def doctor(self, on_finding: "Callable[[DoctorFinding], None] | None" = None) -> "DoctorDocument":
+        """Use the deployment as its people and devices do, and return whether it is `healthy`, with the `findings` of all checks.
+
+        It deletes the machine user, the device and the image that it needs. The findings contain no account number and no secret.
+
+        Args:
+            on_finding: Is called with each finding as soon as it is known.
+        """
+        from edgetrain.sdk.doctor.examination import examine
+
+        return examine(self._session.connection, on_finding, self._session.reporter.note)

@@ -1,0 +1,236 @@
+"""The methods of `Deployment` for tasks and their stored data."""
+
+from collections.abc import Callable, Mapping, Sequence
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, Never
+
+from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.printable import shortened
+from edgetrain.errors import DataNotFound, UsageError
+from edgetrain.sdk.session import Session, format_task_argument
+
+if TYPE_CHECKING:
+    import numpy.typing as npt
+
+    from edgetrain.contracts.learners import Linear
+    from edgetrain.inputs.base import InputSettings
+    from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
+    from edgetrain.sdk.documents import (
+        BuildDocument,
+        ErasedDocument,
+        HoldOutDocument,
+        ImportDocument,
+    )
+    from edgetrain.sdk.pruning.documents import PruneDocument
+    from edgetrain.tasks.base import Task
+
+
+class DataMethods:
+    """A base class of `Deployment`."""
+
+    _session: Session
+
+    def import_data(
+        self,
+        task: "TaskLike",
+        *_unnamed: Never,
+        name: str | None = None,
+        data: "DataLike | None" = None,
+        test: "TestLike | None" = None,
+        test_clients: str | float | Sequence[str] | None = None,
+        clients: int | None = None,
+        alpha: float | None = None,
+        labels: Sequence[str] | None = None,
+        kind: Literal["classification", "multilabel", "regression"] | None = None,
+        class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
+        learner: "Linear | None" = None,
+        input_kind: "InputSettings | None" = None,
+        label_column: str | Sequence[str] | None = None,
+        client_column: str | None = None,
+        text_column: Sequence[str] | str | None = None,
+        window: str | None = None,
+        hop: str | None = None,
+        rate: str | float | None = None,
+        time_column: str | None = None,
+        model: str | None = None,
+        seed: int = 0,
+    ) -> "ImportDocument":
+        """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
+
+        A Keras model needs a `name`, which becomes that of its task. The other arguments are those of `edgetrain.simulate`.
+
+        Raises:
+            UsageError: An argument is invalid; the message shows a right one.
+            EdgetrainError: The task cannot be built, or the data do not fit it.
+        """
+        from edgetrain.common.random_state import random_state_kept
+        from edgetrain.sdk.arguments import Given, is_model, refuse_unnamed, task_and_data
+        from edgetrain.sdk.data.client_data import columns_now
+        from edgetrain.sdk.data.importing import import_task
+
+        session, reporter = self._session, self._session.reporter
+        refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
+        if name is None and is_model(task):
+            raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
+        tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
+        tables |= {"kind": kind, "class_weight": class_weight, "test_clients": test_clients, "text_column": text_column}
+        tables |= {"learner": learner, "input_kind": input_kind}
+        tables["input_options"] = {"window": window, "hop": hop, "rate": rate, "time_column": time_column}
+        tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
+        given = Given(
+            task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables
+        )
+        with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
+            counting = reporter.counting("Importing the clients' data")
+            document = import_task(
+                session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
+            )
+        session.imported[chosen.name] = chosen
+        for note in document.notes:
+            reporter.note(shortened(note))
+        return document
+
+    def task(self, task: str | Path) -> "Task":
+        """Return a task by its name or file, like `edgetrain.get_task`; also one that `import_data` has made in this program."""
+        from edgetrain.tasks.files.stand_ins import for_users
+
+        return for_users(self._session.find_task(format_task_argument(task)))
+
+    def build(
+        self,
+        task: str | Path,
+        folder: str | Path | None = None,
+        *,
+        model: str | None = None,
+        classes: str | Sequence[str] | None = None,
+        max_objects: int | None = None,
+        fresh: bool = False,
+    ) -> "BuildDocument":
+        """Build a task's training program with TensorFlow, and upload it for new runs. `import_data` does this if it is missing.
+
+        If the task no longer fits its imported data, only the files are written, and the result's `not_uploaded` says why.
+
+        Args:
+            task: The task's name or file.
+            folder: For the program's files. Default: `build/tasks/TASK/MODEL` in the project.
+            model: The task's model to build. Default: the first; for `detection` with `classes`, the pretrained one.
+            classes: The classes of a detector that has no imported data, for devices or sites. Later builds keep them.
+            max_objects: The most objects in one image of such a detector. Default: 64.
+            fresh: Execute a task's file and build its model, even if nothing that they depended on has changed.
+        """
+        from edgetrain.sdk.tasks.building import build_task, forget_task
+
+        if fresh:
+            forget_task(format_task_argument(task))
+        session, place = self._session, None if folder is None else from_home(folder)
+        chosen = session.find_task(format_task_argument(task))
+        return build_task(
+            session.federation,
+            chosen,
+            format_task_argument(task),
+            model=model,
+            folder=place,
+            note=session.reporter.note,
+            classes=classes,
+            max_objects=max_objects,
+        )
+
+    def hold_out(self, task: str | Path, share: float = 0.2, *, seed: int = 0) -> "HoldOutDocument":
+        """Give each client its own test set: this `share` of its imported examples. Runs use them with `evaluation_clients`.
+
+        Raises:
+            UsageError: The share is not between 0 and 1, or the clients have test sets already.
+            DataNotFound: The task has no imported data.
+        """
+        from edgetrain.sdk.data.client_tests import hold_out
+        from edgetrain.sdk.documents import HoldOutDocument
+
+        name = self._session.resolve_task_name(task)
+        with self._session.reporter.counting("Dividing the clients' data") as stored:
+            index = hold_out(self._session.federation, name, share, seed, stored)
+        return HoldOutDocument(
+            task=name,
+            dataset_id=index.dataset_id,
+            clients=len(index.clients),
+            examples=sum(client.num_examples for client in index.clients),
+            tested_clients=len(index.client_tests),
+            tested_examples=sum(client.num_examples for client in index.client_tests),
+        )
+
+    def examples(self, task: str | Path, client: str | None = None) -> "tuple[npt.NDArray[Any], npt.NDArray[Any]]":
+        """Return `(x, y)` of a task's imported test set, or of one client's training data, as the model gets them."""
+        from edgetrain.federated.weights import decode
+        from edgetrain.server.state.current_task import read_index
+        from edgetrain.storage.base import read_verified
+
+        data = self._session.federation.data
+        index = read_index(data, self._session.resolve_task_name(task))
+        file = index.test if client is None else next((one for one in index.clients if one.client == client), None)
+        if file is None:
+            raise DataNotFound(
+                f"task {index.task!r} has no client {client!r}: expected one such as {index.clients[0].client!r}"
+            )
+        tensors = decode(read_verified(data, file.key, file.sha256))
+        return tensors["x"], tensors["y"]
+
+    def erase(self, task: str | Path, client: str, *, confirm: Callable[[], None] = lambda: None) -> "ErasedDocument":
+        """Delete one client's examples from all data sets of a task, and its updates from all runs. This cannot be undone.
+
+        Models keep what they have learned from the client (docs/privacy.md#erase-a-client). If the call is interrupted, repeat it.
+
+        Args:
+            task: The task's name or file.
+            client: The client's name in the imported data, or the id of a device or browser.
+            confirm: Called after the checks and before the first change. If it raises an error, nothing is deleted.
+
+        Raises:
+            DataNotFound: The task has never had this client.
+            UsageError: A run or a training of the task is in progress.
+        """
+        from edgetrain.sdk.data.erasure.erase import erase_client
+        from edgetrain.sdk.fleet.publisher import connect_publisher
+
+        session = self._session
+        return erase_client(
+            session.federation,
+            session.resolve_task_name(task),
+            client,
+            confirm,
+            lambda: connect_publisher(session.connection)[0],
+        )
+
+    def prune(
+        self,
+        task: str | Path | None = None,
+        *,
+        older_than: float | None = None,
+        keep: int | None = None,
+        only: str | Sequence[str] | None = None,
+        confirm: "bool | Callable[[PruneDocument], bool]" = False,
+    ) -> "PruneDocument":
+        """Return which old runs, evaluations, trainings, versions and data sets can go, and with `confirm` delete them for good.
+
+        What is in use stays, and so do all records (docs/runbook.md#delete-what-is-old). If the call is interrupted, repeat it.
+
+        Args:
+            task: The task's name or file; by default all tasks.
+            older_than: Delete only what is older than this number of days.
+            keep: Keep this number of a task's newest items of each kind.
+            only: Some of `runs`, `evaluations`, `trainings`, `versions` and `datasets`; by default all.
+            confirm: True to delete, or a function that gets the preview and returns whether to delete.
+        """
+        from edgetrain.sdk.pruning.prune import prune
+        from edgetrain.sdk.pruning.releases import list_released
+        from edgetrain.sdk.pruning.selection import KINDS, Selection
+
+        if not (isinstance(confirm, bool) or callable(confirm)):
+            raise UsageError(f"confirm is {confirm!r}: expected True, False or a function")
+        kinds = KINDS if only is None else [only] if isinstance(only, str) else only
+        selection, session = Selection(datetime.now(UTC), older_than, keep, kinds), self._session
+        name = None if task is None else session.resolve_task_name(task)
+        released = partial(list_released, session.connection, session.federation)
+        return prune(
+            session.federation, name, selection, released, confirm if callable(confirm) else lambda _: confirm is True
+        )

@@ -1,0 +1,68 @@
+"""The methods of `Deployment` for its endpoints' answers."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
+from edgetrain.errors import NotDeployed
+from edgetrain.sdk.session import Session
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.models.documents import DetectedDocument
+    from edgetrain.sdk.models.predictions import Predictions
+
+
+class PredictionMethods:
+    """A base class of `Deployment`."""
+
+    _session: Session
+
+    def detect(
+        self, image: Any, task: str = "objects", *, min_score: float | None = None, max_detections: int | None = None
+    ) -> "Sequence[DetectedDocument]":
+        """Return the objects that a task's live version finds in an image, best first.
+
+        This calls the endpoint with your AWS permissions, so it needs no user of the API, and the image is not stored.
+
+        Args:
+            image: A JPEG or PNG file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
+            task: A detector with a live version.
+            min_score: The lowest score to report, from 0 to 1. Default: the version's.
+            max_detections: The most objects to report.
+
+        Raises:
+            NotDeployed: The deployment has no endpoint for the task.
+            RequestRefused: No version has been promoted, or the task is not a detector.
+            PictureInvalid: The image cannot be read.
+        """
+        from edgetrain.sdk.detection.endpoint import detect_at_endpoint
+        from edgetrain.sdk.detection.public import read_image_bytes
+
+        self._check_endpoint(task)
+        return detect_at_endpoint(self._session, task, read_image_bytes(image), min_score, max_detections)
+
+    def predict(self, task: str | Path, data: "RowsLike") -> "Predictions":
+        """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
+
+        This calls the endpoint with your AWS permissions, so it needs no user of the API. A large input is sent in several requests.
+
+        Args:
+            task: The task's name or file.
+            data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, images' files or bytes, or a folder.
+
+        Raises:
+            NotDeployed: The deployment has no endpoint for the task.
+            ModelNotFound: No version has been promoted.
+            UsageError: The model does not take such input, or a column is missing or has an invalid cell.
+        """
+        from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
+
+        name = self._session.resolve_task_name(task)
+        self._check_endpoint(name)
+        return predict_at_endpoint(self._session.federation.models, self._session.endpoints, name, data)
+
+    def _check_endpoint(self, task: str) -> None:
+        if not self._session.federation.outputs.has_endpoint(task):
+            raise NotDeployed(f"task {task!r} has no endpoint in this cloud: {DEPLOY_ENDPOINTS}")

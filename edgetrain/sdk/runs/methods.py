@@ -1,0 +1,219 @@
+"""The methods of `Deployment` for runs, evaluations and central trainings."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, Unpack
+
+from edgetrain.sdk.runs.public import Run, Training
+from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.server.validation.run_options import RunOptions
+
+if TYPE_CHECKING:
+    from edgetrain.contracts.estimates import PlanDocument
+    from edgetrain.contracts.evaluations import EvaluationDocument
+    from edgetrain.contracts.verdicts import InterfaceChange
+    from edgetrain.datasets.options import DataOptions
+    from edgetrain.sdk.documents import (
+        TrainingSummary,
+    )
+    from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
+    from edgetrain.sdk.runs.documents import RunSummary, VerifiedRunDocument
+
+
+class RunMethods:
+    """A base class of `Deployment`."""
+
+    _session: Session
+
+    def plan(
+        self, task: str | Path | None = None, run_input: Mapping[str, Any] | None = None, **options: Unpack[RunOptions]
+    ) -> "PlanDocument":
+        """Estimate the time, the data transfer and the cost on AWS of the run that `federate` would start with these arguments."""
+        from edgetrain.sdk.runs.federating import compose_run, plan_run
+
+        return plan_run(self._session, compose_run(self._session, task, run_input, options))
+
+    def federate(
+        self,
+        task: str | Path | None = None,
+        run_input: Mapping[str, Any] | None = None,
+        *,
+        require_enrolled: bool = False,
+        confirm: "Callable[[InterfaceChange], bool | None] | None" = None,
+        **options: Unpack[RunOptions],
+    ) -> Run:
+        """Start a federated run on a task's imported data, on `devices` or at `sites`, and return at once.
+
+        Args:
+            task: The task's name. If it is its file, changes since the import are built first.
+            run_input: A whole input of the state machine, whose fields `task` and the options override.
+            require_enrolled: Refuse a run that needs more devices than are enrolled. By default it starts with a note, and waits for them.
+            confirm: Called before the start if the result would go live with another interface. Returns `accept_interface_change`.
+            **options: The run's options, such as `rounds`, `strategy` and `epochs`.
+
+        Raises:
+            InvalidRunInput: An option is invalid, or no client could take part.
+            PrivacyBudgetSpent: The budgets of its sites have no room for the run.
+            TaskNotFound: The task does not exist.
+        """
+        from edgetrain.sdk.runs.federating import check_and_start, compose_run
+
+        wanted = compose_run(self._session, task, run_input, options)
+        return check_and_start(self._session, wanted, confirm, require_enrolled=require_enrolled)
+
+    def evaluate(
+        self,
+        task: str | Path,
+        *,
+        version: int | Literal["live"] | Sequence[int | Literal["live"]] | None = None,
+        data: "str | Path | DataOptions | None" = None,
+        sites: str | Sequence[str] | None = None,
+        devices: int | None = None,
+        secure_aggregation: bool | None = None,
+        device_wait_seconds: int | None = None,
+    ) -> "EvaluationDocument":
+        """Measure a version without training it, by default on the imported test set, and wait for the results.
+
+        Args:
+            task: The task's name or file.
+            version: A version's number or `live`, or two to compare on the same examples. Default: the newest.
+            data: Labelled files of this machine: a folder, a file or `DataOptions`.
+            sites: The sites that measure it on their test sets.
+            devices: The number of devices that do.
+            secure_aggregation: Whether sites or devices mask their counts. Default: if their policies require it.
+            device_wait_seconds: How long the run waits for them.
+
+        Raises:
+            ModelNotFound: The version does not exist.
+            UsageError: The files do not fit the version, or it cannot be measured in this place.
+            QuorumNotReached: No site or device has measured it.
+        """
+        from edgetrain.sdk.runs.evaluating import evaluate_versions
+
+        where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
+        where |= {"device_wait_seconds": device_wait_seconds}
+        given = {name: value for name, value in where.items() if value is not None}
+        return evaluate_versions(self._session, task, version, data, given)
+
+    def run(self, run_id: str) -> Run:
+        """Return a run that was started before, in any way."""
+        from edgetrain.sdk.runs.records import find_run
+
+        return Run(self._session, find_run(self._session.federation, run_id))
+
+    def runs(self) -> "Sequence[RunSummary]":
+        """Return all runs, newest first."""
+        from edgetrain.sdk.runs.records import list_runs
+
+        return tuple(list_runs(self._session.federation))
+
+    def verify(self, run_id: str, *, noise: bool = False) -> "VerifiedRunDocument":
+        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/security.md).
+
+        A difference raises no error: the result is not `verified`, and its `findings` name each missing or altered object. It is also
+        not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.
+
+        Args:
+            run_id: The run's id.
+            noise: Also recompute the noise of a private run. This needs permission to assume the role that reads its secret.
+
+        Raises:
+            RunNotFound: The run does not exist.
+        """
+        from edgetrain.sdk.runs.verifying import verify
+
+        return verify(self._session, run_id, noise=noise)
+
+    def compare(
+        self,
+        run_id: str,
+        *,
+        large_batch: int = 4,
+        warm_up_epochs: float = 5.0,
+        central_epochs: float | None = None,
+        instance: str = "ml.m5.large",
+    ) -> "ComparisonDocument":
+        """Train a finished run's model centrally, on this machine, and compare score, time, data transfer and cost.
+
+        Central training starts from the run's initial weights, and keeps all clients' examples in memory. The result has three `ways`:
+        `central`, `large_batch` and `federated`.
+
+        Args:
+            run_id: A run on imported data.
+            large_batch: The factor for the clients' batch size and learning rate in large-batch training.
+            warm_up_epochs: Epochs over which the large-batch learning rate ramps up.
+            central_epochs: Epochs of central training. Default: as many as the run has trained.
+            instance: The SageMaker instance type whose price is used for central training.
+
+        Raises:
+            RunNotFound: The run does not exist.
+            UsageError: A setting is invalid, the run has no evaluated round, or its data are at sites.
+            InvalidRunInput: The data have a privacy budget.
+        """
+        from edgetrain.sdk.runs.comparing import Settings, compare
+
+        settings = Settings(large_batch, warm_up_epochs, instance, central_epochs)
+        federation = self._session.federation
+        with self._session.reporter.counting("Training centrally") as counted:
+            return compare(
+                federation, run_id, settings, lambda _way, done, total: counted(round(100 * done), round(100 * total))
+            )
+
+    def report(self, first: str, /, *others: str) -> str:
+        """Return the HTML report of a run or a central training, by its id. With the ids of several runs, it compares them.
+
+        Raises:
+            RunNotFound: A run does not exist.
+        """
+        from edgetrain.sdk.runs.reports import is_training, write_page, write_training_page
+        from edgetrain.server.state.central.jobs import SageMakerJobs
+
+        federation = self._session.federation
+        if not others and is_training(federation, first):
+            return write_training_page(federation, SageMakerJobs(self._session.connection.client("sagemaker")), first)
+        return write_page(federation, [first, *others])
+
+    def train(
+        self, task: str | Path, *, confirm: "Callable[[InterfaceChange], bool | None] | None" = None, **settings: Any
+    ) -> Training:
+        """Start a central training on all of a task's imported data, and return at once. A good enough model goes live.
+
+        Args:
+            task: The task's name or file.
+            confirm: Called before the start if the result would go live with another interface. Returns `accept_interface_change`.
+            **settings: Fields of a training's input (docs/central.md), such as `epochs`, `learning_rate` and `base_version`.
+
+        Raises:
+            InvalidRunInput: A setting is invalid.
+            NotDeployed: The deployment has no central training.
+        """
+        from edgetrain.sdk.data.importing import note_model
+        from edgetrain.sdk.models.comparing import announce_change
+        from edgetrain.sdk.runs.trainings import connect_trainings, start_training
+        from edgetrain.sdk.tasks.task_files import prepare_job
+
+        session, typed = self._session, format_task_argument(task)
+        session.check_task(typed)
+        trainings = connect_trainings(session.connection)
+        name = prepare_job(lambda: session.federation, typed, session.reporter.note)
+        note_model(session.federation, name, session.reporter.note)
+        given = announce_change(session.federation, {**settings, "task": name}, confirm, session.reporter.note)
+        return Training(session, trainings, start_training(trainings, given))
+
+    def training(self, training_id: str) -> Training:
+        """Return a central training that was started before, in any way.
+
+        Raises:
+            TrainingNotFound: The training does not exist.
+        """
+        from edgetrain.sdk.runs.trainings import TrainingExecution, connect_trainings, read_training
+
+        trainings = connect_trainings(self._session.connection)
+        found = read_training(trainings, training_id)
+        return Training(self._session, trainings, TrainingExecution(training_id, found.execution_arn))
+
+    def trainings(self) -> "Sequence[TrainingSummary]":
+        """Return all central trainings, newest first."""
+        from edgetrain.sdk.runs.trainings import connect_trainings, list_trainings
+
+        return tuple(list_trainings(connect_trainings(self._session.connection)))

@@ -1,0 +1,474 @@
+"""The table of features that a run cannot combine, with the refusals. `make generate` writes it into the manual."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from edgetrain.contracts import (
+    ADAPTIVE,
+    CUSTOM_STRATEGY,
+    WITH_CLIENT_SIDE,
+    ClientHalf,
+    Contract,
+    RunInput,
+)
+from edgetrain.contracts.trainers import DP_SGD, remark_on_statistics
+from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
+from edgetrain.federated.privacy.example_settings import find_task_obstacle, has_copies
+from edgetrain.server.validation.features import (
+    BATCH_NORM,
+    BY_EXAMPLES,
+    CLIENT_METRICS,
+    DEPLOYED_TRAINER,
+    EXAMPLE_PRIVACY,
+    FURTHER_TENSORS,
+    INT8,
+    LEARNER,
+    MASKS,
+    NORM_LIMIT,
+    PRIVACY,
+    PROMOTE,
+    ROBUST_RULE,
+    SHARED_MOMENTS,
+    SIMULATION,
+    SITES,
+    TRAINER,
+    Draft,
+    Feature,
+    client_feature,
+    field_feature,
+    privacy_feature,
+    task_feature,
+)
+from edgetrain.server.validation.run_options import FLAGS
+
+
+@dataclass(frozen=True)
+class Conflict:
+    """Two features that no run may have together. `why` is for the manual, and `message` for the refusal."""
+
+    first: Feature
+    second: Feature
+    why: str
+    message: str | Callable[[Draft], str]
+    error: type[EdgetrainError] = InvalidRunInput
+
+
+def name_of(client_side: ClientHalf | None) -> str:
+    """Return how a message names a client side."""
+    return "this strategy" if client_side is None or client_side.name == CUSTOM_STRATEGY else client_side.name
+
+
+def _trainer(run: Draft) -> str:
+    return f"task {run.input.task!r} has its own trainer"
+
+
+def _uncovered(run: Draft) -> str:
+    return str(run.spec and find_task_obstacle(run.spec))
+
+
+def _without_model_to_promote(run: Draft) -> str:
+    if run.spec is None or run.spec.trainer is None:
+        return f"promote: expected none, because the versions of task {run.input.task!r} have no model.tflite to serve"
+    return (
+        f"promote is set, but {_trainer(run)}, whose export functions do not run: leave it out, let export(weights, folder) write "
+        f"model.onnx, and run `edgetrain models promote {run.spec.trainer.file}` afterwards"
+    )
+
+
+def _local_statistics_of_trainer(run: Draft) -> str:
+    why = "norm_statistics is 'local'" if run.input.privacy is None else "a private run sends no statistics"
+    statistics = () if run.spec is None else run.spec.statistics
+    remark = remark_on_statistics(statistics)
+    return (
+        f"{why}, but {_trainer(run)}, whose {'statistics' if remark else statistics[0]} Edgetrain cannot compute: expected a model "
+        f"without such weights, as with GroupNorm in place of BatchNorm{remark and '. '}{remark}"
+    )
+
+
+#: What sites leave no room for, by its field.
+_NOT_WITH_SITES: Final = {
+    "cohort": Feature("`cohort`", lambda run: (run.input.functions, run.input.devices) != (0, len(run.input.sites))),
+    "device_goal": field_feature("device_goal"),
+    "min_devices": field_feature("min_devices"),
+    "privacy.device_rounds": Feature(
+        "`privacy.device_rounds`", lambda run: run.input.privacy and run.input.privacy.device_rounds
+    ),
+}
+#: What allows only weights in an update: the reason, and the end of a message.
+_ONLY_WEIGHTS: Final[tuple[tuple[Feature, str, Callable[[Draft], str]], ...]] = (
+    (
+        PRIVACY,
+        "clipping and noise are calculated for the weights",
+        lambda _: "in a run with privacy, whose clipping and noise are calculated for the weights",
+    ),
+    (ROBUST_RULE, "the rule compares weights", lambda run: f"with {run.input.strategy.name}, which compares weights"),
+    (
+        NORM_LIMIT,
+        "the limit is for the weights",
+        lambda _: "with max_update_norm, which limits the change of the weights",
+    ),
+)
+_NO_MOMENTS: Final = "client.shared_moments is true: expected false, or nothing,"
+
+
+def _ending(start: Callable[[Draft], str], end: Callable[[Draft], str]) -> Callable[[Draft], str]:
+    return lambda run: f"{start(run)} {end(run)}"
+
+
+_SOLVED_ANEW: Final = "it solves the layer from this run's examples alone"
+_LEAVE_OUT: Final = "leave it out, or train a network"
+#: Fields that only gradient descent uses, the reason, and the remedy.
+_NOT_WITH_LEARNERS: Final = (
+    (
+        ("privacy", "example_privacy"),
+        "no noise is calculated for its sums",
+        "train a network for differential privacy; for logs or sound, a new task with --model small has one",
+    ),
+    (
+        ("strategy",),
+        "it computes the model from the exact total",
+        "leave it out, also in run_defaults, or train a network",
+    ),
+    (
+        ("client",),
+        "its clients take no training steps",
+        "leave it out, and change or remove `learner` in the task's file",
+    ),
+    (("local_layers", "norm_statistics"), "its clients keep no part of the model", _LEAVE_OUT),
+    (("update_format", "max_abs_delta", "max_update_norm"), "its updates are exact sums, and not weights", _LEAVE_OUT),
+    (("initial_seed",), "it draws no initial weights", _LEAVE_OUT),
+)
+
+
+def _find_changed(field: str, run: Draft) -> str | None:
+    """Return the dotted name of the first setting in an input's field that does not have its default, or None."""
+    value, default = getattr(run.input, field), RunInput.model_fields[field].default
+    if not isinstance(value, Contract):
+        return None if value == default else field
+    changed = (name for name, own in value if own != type(value).model_fields[name].default)
+    return next((f"{field}.{name}" for name in changed), field if default is None else None)
+
+
+def _refuse_for_learner(field: str, why: str, remedy: str, run: Draft) -> str:
+    name, learner = _find_changed(field, run) or field, run.spec and run.spec.learner and run.spec.learner.name
+    option = f" ({FLAGS[name]})" if name in FLAGS else ""
+    return f"{name}{option} does not apply to the learner {learner} of task {run.input.task!r}, because {why}: {remedy}"
+
+
+CONFLICTS: Final = (
+    *(
+        Conflict(
+            LEARNER,
+            Feature(f"`{field}`", partial(_find_changed, field)),
+            why,
+            partial(_refuse_for_learner, field, why, remedy),
+        )
+        for fields, why, remedy in _NOT_WITH_LEARNERS
+        for field in fields
+    ),
+    Conflict(
+        task_feature("the learner `Linear`", lambda spec: spec.learner and not spec.is_standalone),
+        Feature("`base_version`", lambda run: run.input.base_version and not run.input.is_evaluation),
+        _SOLVED_ANEW,
+        partial(_refuse_for_learner, "base_version", _SOLVED_ANEW, "leave it out, and let all clients take part"),
+    ),
+    Conflict(
+        SIMULATION,
+        Feature("devices, `sites`", lambda run: run.input.devices),
+        "they reach only a deployment",
+        "devices and sites cannot take part in a simulation: expected clients_per_round",
+        UsageError,
+    ),
+    Conflict(
+        SIMULATION,
+        PROMOTE,
+        "only a deployment serves models",
+        "promote: expected none in a simulation, which has no endpoint: use `edgetrain federate --promote`",
+    ),
+    Conflict(
+        PROMOTE,
+        task_feature("a task without `model.tflite`, such as one with a trainer", lambda spec: not spec.has_model_file),
+        "the run compares only a `model.tflite` with the live version",
+        _without_model_to_promote,
+    ),
+    Conflict(
+        SITES,
+        Feature(
+            "`clients_per_round`",
+            lambda run: (
+                "clients_per_round" in run.input.model_fields_set
+                and run.input.clients_per_round != len(run.input.sites)
+            ),
+        ),
+        "each site trains in every round",
+        "sites and clients_per_round: expected only sites, because each of them trains in every round",
+    ),
+    *(
+        Conflict(
+            SITES,
+            other,
+            "sites train without other clients; `min_clients` is their quorum",
+            f"{field}: expected none with sites, which train without other clients; min_clients is their quorum",
+        )
+        for field, other in _NOT_WITH_SITES.items()
+    ),
+    Conflict(
+        Feature("`initial_seed`", lambda run: run.input.initial_seed is not None),
+        field_feature("base_version"),
+        "each chooses the first weights",
+        "initial_seed and base_version: expected one of them, since each chooses the first weights",
+    ),
+    *(
+        Conflict(
+            Feature("`keep` `best`", lambda run: run.input.keep == "best"),
+            private,
+            "no epsilon covers the choice of a round",
+            f"keep is 'best': expected last, or nothing, with {private.name.strip('`')}, whose epsilon would not cover the choice",
+        )
+        for private in (PRIVACY, EXAMPLE_PRIVACY)
+    ),
+    Conflict(
+        SIMULATION,
+        Feature("`rounds` 0", lambda run: run.input.is_evaluation),
+        "it has no version to measure",
+        "rounds is 0: expected 1 or more in a simulation; `edgetrain evaluate` measures a model without training",
+    ),
+    Conflict(
+        PRIVACY,
+        BY_EXAMPLES,
+        "the noise is calculated for clients that count the same",
+        "strategy.weighting is 'examples': expected uniform, or nothing, in a run with privacy",
+    ),
+    Conflict(
+        PRIVACY,
+        Feature("`norm_statistics` `average`", lambda run: run.input.norm_statistics == "average"),
+        "no noise would hide a client's statistics",
+        "norm_statistics is 'average': expected local, or nothing, in a run with privacy",
+    ),
+    Conflict(
+        PRIVACY,
+        Feature("`cohorts`", lambda run: run.input.cohorts is not None),
+        "the clients are drawn in secret",
+        "cohorts: expected none in a run with privacy, whose clients are drawn",
+    ),
+    Conflict(
+        PRIVACY,
+        CLIENT_METRICS,
+        "no noise would hide a client's metrics",
+        "evaluation_clients: expected 0 in a run with privacy, since no noise hides what it measures",
+    ),
+    Conflict(
+        PRIVACY,
+        ROBUST_RULE,
+        "the noise is calculated for a mean",
+        lambda run: (
+            f"strategy.name is {run.input.strategy.name!r}: expected fedavg or another strategy of the mean in a run with privacy, "
+            "because its noise is calculated for a mean"
+        ),
+    ),
+    Conflict(
+        PRIVACY,
+        EXAMPLE_PRIVACY,
+        "a run accounts for whole clients or for single examples",
+        "privacy and example_privacy: expected one of them, for whole clients or for single examples",
+    ),
+    Conflict(
+        privacy_feature("`privacy.where` `client`", "where", "client"),
+        NORM_LIMIT,
+        "noise makes every update long",
+        "max_update_norm: expected none where clients add noise, which makes every update long",
+    ),
+    Conflict(
+        MASKS,
+        privacy_feature("`privacy.clip_norm` `adaptive`", "clip_norm", ADAPTIVE),
+        "the service cannot see which updates were clipped",
+        "privacy.clip_norm is 'adaptive': expected a number with secure_aggregation, because the service cannot see which updates "
+        "were clipped",
+    ),
+    Conflict(
+        MASKS,
+        ROBUST_RULE,
+        "the rule has to read each update",
+        lambda run: (
+            f"strategy.name is {run.input.strategy.name}: expected fedavg or another strategy of the mean with secure_aggregation, "
+            "because a robust rule has to read each client's update"
+        ),
+    ),
+    Conflict(
+        MASKS,
+        Feature(
+            "`privacy.where` `server`, for a model with batch normalisation",
+            lambda run: run.input.privacy and run.input.privacy.where == "server" and BATCH_NORM.is_in(run),
+        ),
+        "the mask keeper cannot leave the moving statistics out of its noise",
+        lambda run: (
+            f"privacy and secure_aggregation: expected one of them for task {run.input.task!r}, whose model has moving means and "
+            'variances (BatchNormalization), or privacy.where "client"'
+        ),
+    ),
+    Conflict(
+        INT8,
+        MASKS,
+        "masked numbers have their own format",
+        lambda run: (
+            f"update_format is {run.input.update_format!r}: expected float32, or nothing, with secure_aggregation, whose masked "
+            "numbers have their own format"
+        ),
+    ),
+    Conflict(
+        INT8,
+        PRIVACY,
+        "rounding can make a clipped update longer",
+        lambda run: (
+            f"update_format is {run.input.update_format!r}: expected float32, or nothing, in a run with privacy, because rounding "
+            "can make a clipped update longer"
+        ),
+    ),
+    Conflict(
+        task_feature(
+            f"a trainer whose `train` lacks `{DP_SGD}`", lambda spec: spec.trainer and DP_SGD not in spec.trainer.takes
+        ),
+        EXAMPLE_PRIVACY,
+        "Edgetrain cannot clip a trainer's steps",
+        _uncovered,
+    ),
+    Conflict(
+        TRAINER,
+        Feature(
+            "`norm_statistics` `local` or `privacy`, for a model with batch normalisation",
+            lambda run: run.input.norm_statistics == "local" and BATCH_NORM.is_in(run),
+        ),
+        "Edgetrain cannot compute the model's statistics",
+        _local_statistics_of_trainer,
+    ),
+    Conflict(
+        DEPLOYED_TRAINER,
+        Feature("clients that are Lambda functions", lambda run: run.input.functions),
+        "functions do not run a trainer",
+        lambda run: (
+            f"{_trainer(run)}, which functions do not run: expected only devices (--devices N) or sites (--sites), or "
+            "`edgetrain simulate`"
+        ),
+    ),
+    Conflict(
+        DEPLOYED_TRAINER,
+        CLIENT_METRICS,
+        "functions do not run a trainer",
+        lambda run: f"evaluation_clients is set, but {_trainer(run)}, which functions do not run: expected 0",
+    ),
+    Conflict(
+        DEPLOYED_TRAINER,
+        Feature(
+            "`target`, with `privacy` or with `device_metrics` `false`",
+            lambda run: (
+                run.input.target and not (run.input.sites_report or run.input.asks_devices(cloud_measures=False))
+            ),
+        ),
+        "only sites and devices measure its models",
+        lambda run: (
+            f"target is set, but {_trainer(run)}, so only sites and devices can measure a model, and this run does not ask them: "
+            "expected none"
+        ),
+    ),
+    Conflict(
+        Feature("`device_metrics`", lambda run: run.input.device_metrics is not None),
+        Feature("a run without devices, or with `sites`", lambda run: run.input.sites or not run.input.devices),
+        "it concerns only devices",
+        "device_metrics: expected it only in a run with devices (--devices N)",
+    ),
+    *(
+        Conflict(
+            Feature("`device_metrics` `true`", lambda run: run.input.device_metrics),
+            private,
+            "no epsilon covers the metrics of devices",
+            f"device_metrics is true: expected false, or nothing, with {private.name.strip('`')}, whose epsilon would not cover the "
+            "devices' test examples",
+        )
+        for private in (PRIVACY, EXAMPLE_PRIVACY)
+    ),
+    *(
+        Conflict(
+            EXAMPLE_PRIVACY,
+            client_feature(field),
+            "batches are drawn at random, by `sampling_rate`",
+            f"client.{field}: expected none with example_privacy, whose batches are drawn at random by its sampling_rate",
+        )
+        for field in ("batch_size", "shuffle")
+    ),
+    Conflict(
+        EXAMPLE_PRIVACY,
+        Feature("`client.full_batch`", lambda run: run.client and run.client.full_batch),
+        "batches are drawn at random, by `sampling_rate`",
+        "client.full_batch is true: expected steps or epochs with example_privacy; one step at sampling_rate 1 has all examples",
+    ),
+    Conflict(
+        EXAMPLE_PRIVACY,
+        Feature(
+            "a strategy that trains twice in a round (`ditto`)",
+            lambda run: run.client_side and run.client_side.trainings > 1,
+        ),
+        "it accounts for one training",
+        lambda run: (
+            f"{name_of(run.client_side)} trains {run.client_side and run.client_side.trainings} times in a round, and "
+            "example_privacy accounts for one training: expected local_layers, or a strategy that trains once"
+        ),
+    ),
+    Conflict(
+        EXAMPLE_PRIVACY, task_feature("`copies` of sounds", has_copies), "the noise hides only one of them", _uncovered
+    ),
+    Conflict(EXAMPLE_PRIVACY, BATCH_NORM, "its statistics are computed from whole batches", _uncovered),
+    Conflict(
+        EXAMPLE_PRIVACY,
+        task_feature("`class_weight` `balanced`", lambda spec: spec.class_weight == "balanced"),
+        "one label changes the weights of all examples",
+        _uncovered,
+    ),
+    Conflict(
+        Feature(
+            "`scaffold` with devices, or with sites that may miss a round", lambda run: run.input.counts_clients_alike
+        ),
+        BY_EXAMPLES,
+        "the examples of those that miss a round are unknown",
+        "strategy.weighting is 'examples': expected uniform, or nothing, because scaffold does not know the examples of the devices or "
+        "sites that miss a round",
+    ),
+    Conflict(
+        field_feature("local_layers"),
+        Feature(
+            "a strategy with a client side",
+            lambda run: run.client_side and run.client_side.name in {*WITH_CLIENT_SIDE, CUSTOM_STRATEGY},
+        ),
+        "a run has one client side",
+        lambda run: f"local_layers: expected none with {name_of(run.client_side)}, which has its own work for clients",
+    ),
+    *(Conflict(SHARED_MOMENTS, other, why, _ending(lambda _: _NO_MOMENTS, end)) for other, why, end in _ONLY_WEIGHTS),
+    Conflict(
+        SHARED_MOMENTS,
+        MASKS,
+        "masked numbers have too few digits for moments",
+        f"{_NO_MOMENTS} with secure_aggregation, whose numbers have too few digits for moments",
+    ),
+    Conflict(
+        SHARED_MOMENTS,
+        Feature("`norm_statistics` `local`", lambda run: run.input.norm_statistics == "local"),
+        "clients then send no statistics",
+        f"{_NO_MOMENTS} with norm_statistics 'local', where clients send no statistics",
+    ),
+    Conflict(
+        SHARED_MOMENTS,
+        Feature("`local_layers`, a strategy with a client side", lambda run: run.client_side),
+        "the client side decides what a client sends",
+        lambda run: f"{_NO_MOMENTS} with {name_of(run.client_side)}",
+    ),
+    *(
+        Conflict(
+            FURTHER_TENSORS,
+            other,
+            why,
+            _ending(lambda run: f"{name_of(run.client_side)} sends auxiliary tensors, which is not possible", end),
+        )
+        for other, why, end in _ONLY_WEIGHTS
+    ),
+)

@@ -1,0 +1,70 @@
+"""Check that a run's data have the clients and the test sets that its input asks for."""
+
+from edgetrain.contracts import (
+    DataIndex,
+    RunInput,
+    SiteNeeds,
+    TaskSpec,
+)
+from edgetrain.errors import DataNotFound, InvalidRunInput
+from edgetrain.federated import sampling
+
+
+def check_target(wanted: RunInput, index: DataIndex, needs: SiteNeeds) -> None:
+    """Check that something measures each round of a run that has a target."""
+    if wanted.target is not None and len(needs.noisy) == len(wanted.sites) and not index.test_examples:
+        raise InvalidRunInput("target: expected none, because these sites measure only the last model, with noise")
+
+
+def check_without_data(wanted: RunInput) -> None:
+    """Check that a run needs nothing that only an import gives: clients for functions, or a test set."""
+    if wanted.functions:
+        raise DataNotFound(
+            f"cohort.lambda is {wanted.functions}, but task {wanted.task!r} has no imported data for functions to train on: leave out "
+            "--clients-per-round, so that only devices train, or import some with `edgetrain data import`"
+        )
+    if wanted.privacy is not None and wanted.privacy.max_error is not None:
+        raise InvalidRunInput(
+            "privacy.max_error: expected none, because a private run without imported data measures no model"
+        )
+
+
+def check_clients(wanted: RunInput, index: DataIndex) -> None:
+    """Check that the data have the clients that the run asks for."""
+    at_most = f"expected at most {len(index.clients)}, the number of clients in the data of task {wanted.task!r}"
+    if wanted.functions > len(index.clients):
+        field = "clients_per_round" if wanted.cohort is None else "cohort.lambda"
+        raise InvalidRunInput(f"{field} is {wanted.functions}: {at_most}")
+    if wanted.quorum > max(wanted.clients_per_round, len(index.clients)):
+        raise InvalidRunInput(f"min_clients is {wanted.quorum}: {at_most}")
+    for number, cohort in enumerate(wanted.cohorts or (), 1):
+        try:
+            sampling.select_by_name(index.clients, cohort)
+        except ValueError as error:
+            raise InvalidRunInput(
+                f"cohorts: that of round {number}: {error} in the data of task {wanted.task!r}"
+            ) from error
+
+
+def check_metrics(wanted: RunInput, index: DataIndex, spec: TaskSpec) -> None:
+    """Check that the task and its test sets can give the metrics and the statistics that a run asks for."""
+    needs_statistics = wanted.norm_statistics == "local" and (wanted.sites or spec.statistics)
+    if needs_statistics and wanted.privacy is None and not index.test_examples:
+        raise InvalidRunInput(
+            "norm_statistics is 'local': expected average, because there is no test set to compute them from"
+        )
+    if wanted.evaluation_clients > len(index.client_tests):
+        how = "--test-share in a simulation" if spec.reads_own_data else "`edgetrain data hold-out`"
+        raise InvalidRunInput(
+            f"evaluation_clients is {wanted.evaluation_clients}: expected at most {len(index.client_tests)}, the number of clients "
+            f"with their own test set in the data of task {wanted.task!r} (create them with {how})"
+        )
+    if wanted.target is not None and wanted.device_metrics is False and not index.test_examples:
+        raise InvalidRunInput(
+            f"target is set, but device_metrics is false and task {wanted.task!r} has no test set here, so nothing measures a model: "
+            "leave out one of them"
+        )
+    if wanted.target is not None and wanted.target.metric not in {"loss", *spec.metrics}:
+        raise InvalidRunInput(
+            f"target.metric is {wanted.target.metric!r}: expected one of {', '.join(['loss', *spec.metrics])}"
+        )

@@ -1,0 +1,79 @@
+"""The features that a run may have, each with its name in the manual and a test for whether a run has it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from edgetrain.contracts import (
+    ClientHalf,
+    ClientSettings,
+    RunInput,
+    TaskSpec,
+)
+
+
+@dataclass(frozen=True)
+class Draft:
+    """The known parts of a new run. A feature counts as absent until its parts are known, so the checks can run at every stage."""
+
+    input: RunInput
+    place: Literal["deployment", "simulation"] | None = None
+    spec: TaskSpec | None = None
+    client: ClientSettings | None = None
+
+    @property
+    def client_side(self) -> ClientHalf | None:
+        """Return what the strategy or the local layers add to the work of clients."""
+        return None if self.client is None else self.client.strategy
+
+
+@dataclass(frozen=True)
+class Feature:
+    """Something that a run may have. `name` is its name in the manual."""
+
+    name: str
+    is_in: Callable[[Draft], object]
+
+
+def field_feature(field: str) -> Feature:
+    """Return the feature of runs whose input has this field."""
+    return Feature(f"`{field}`", lambda run: getattr(run.input, field) not in (None, False, ()))
+
+
+def client_feature(field: str) -> Feature:
+    """Return the feature of runs that override this setting of their clients."""
+    return Feature(f"`client.{field}`", lambda run: getattr(run.input.client, field) is not None)
+
+
+def task_feature(name: str, has: Callable[[TaskSpec], object]) -> Feature:
+    """Return a feature that follows from a run's `task.json`."""
+    return Feature(name, lambda run: run.spec is not None and has(run.spec))
+
+
+def privacy_feature(name: str, field: str, value: str) -> Feature:
+    """Return the feature of runs whose `privacy` has this value in a field."""
+    return Feature(name, lambda run: getattr(run.input.privacy, field, None) == value)
+
+
+SIMULATION: Final = Feature("a simulation", lambda run: run.place == "simulation")
+SITES: Final = field_feature("sites")
+PRIVACY: Final = field_feature("privacy")
+EXAMPLE_PRIVACY: Final = field_feature("example_privacy")
+MASKS: Final = field_feature("secure_aggregation")
+NORM_LIMIT: Final = field_feature("max_update_norm")
+CLIENT_METRICS: Final = field_feature("evaluation_clients")
+PROMOTE: Final = field_feature("promote")
+INT8: Final = Feature("`update_format` `int8`", lambda run: run.input.update_format != "float32")
+ROBUST_RULE: Final = Feature("a robust rule", lambda run: run.input.strategy.is_robust)
+BY_EXAMPLES: Final = Feature("`strategy.weighting` `examples`", lambda run: run.input.strategy.weighting == "examples")
+SHARED_MOMENTS: Final = Feature("`client.shared_moments`", lambda run: run.input.client.shared_moments)
+FURTHER_TENSORS: Final = Feature(
+    "a strategy whose clients send more than weights (`scaffold`, `fednova`)",
+    lambda run: run.client_side and run.client_side.further,
+)
+BATCH_NORM: Final = task_feature("batch normalisation that is not frozen", lambda spec: spec.statistics)
+TRAINER: Final = task_feature("a trainer", lambda spec: spec.trainer)
+DEPLOYED_TRAINER: Final = Feature(
+    "a trainer, outside simulations", lambda run: run.place == "deployment" and TRAINER.is_in(run)
+)
+LEARNER: Final = task_feature("a learner, such as trees", lambda spec: spec.learner)

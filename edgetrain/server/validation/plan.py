@@ -1,0 +1,72 @@
+"""Check a run without starting it, for `plan` and the console, and compute what it would take of a privacy budget."""
+
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from edgetrain.contracts import (
+    RunInput,
+    RunOrigins,
+    RunShare,
+)
+from edgetrain.contracts.estimates import ExamplePrivacyPlan, PrivacyPlan
+from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.privacy.accounting import plan_share
+from edgetrain.federated.privacy.budgets import charge_run
+from edgetrain.federated.privacy.example_origins import check_example_epsilon
+from edgetrain.federated.privacy.origins import count_measured_clients
+from edgetrain.federated.privacy.planning import make_privacy_plan, plan_example_privacy
+from edgetrain.server.validation.context import RunContext
+from edgetrain.server.validation.inputs import parse_input
+from edgetrain.server.validation.resuming import check_resumable
+from edgetrain.server.validation.run import CheckedRun, check_run
+
+#: The id of a planned run whose input has none.
+PLANNED: Final = "planned"
+
+
+@dataclass(frozen=True)
+class PlannedRun:
+    """A run that may start, and its privacy loss."""
+
+    run: CheckedRun
+    privacy: PrivacyPlan | None
+    example_privacy: ExamplePrivacyPlan | None
+
+
+def check_plan(context: RunContext, given: Any) -> PlannedRun:
+    """Make every check that a run meets before a client trains: those of StartRun, and those of ReservePrivacy, which has the accounting.
+
+    Raises:
+        PermanentError: see `check_run`, `check_resumable` and `share_of_run`.
+        PrivacyBudgetSpent: the data's budget has no room for the run.
+    """
+    run_id = parse_input(given).run_id
+    if run_id is not None and (stored := context.stored_run(run_id)) is not None:
+        check_example_epsilon(stored, check_resumable(stored, given).rounds)
+    run = check_run(context, given)
+    run = replace(run, notes=(*run.notes, *context.describe_sleep(run.input)))
+    wanted, privacy, examples = run.input, None, None
+    if run.origins is not None:
+        imported = len(run.index.clients)
+        share = share_of_run(run_id or PLANNED, wanted, imported, run.origins)
+        if (budget := context.budget(wanted.task)).epsilon is not None:
+            charge_run(budget, share, *context.charges(budget))
+        measured = count_measured_clients(run.origins, imported)
+        privacy = make_privacy_plan(
+            wanted, share, len(wanted.sites) or imported or wanted.devices, run.origins.earlier, measured
+        )
+    if wanted.example_privacy is not None and run.example_uses is not None:
+        examples = plan_example_privacy(run.client, wanted.rounds, run.example_uses, wanted.example_privacy.delta)
+    return PlannedRun(run, privacy, examples)
+
+
+def share_of_run(run_id: str, run_input: RunInput, clients: int, origins: RunOrigins | None) -> RunShare:
+    """Return what all rounds of a private run use of the data of this many imported clients.
+
+    Raises:
+        InvalidRunInput: no amount of noise gives the run its epsilon.
+    """
+    try:
+        return plan_share(run_id, run_input, clients, count_measured_clients(origins, clients))
+    except ValueError as error:
+        raise InvalidRunInput(f"privacy.{error}; expected a larger one, or fewer rounds") from error
