@@ -10,7 +10,8 @@ from urllib.parse import unquote
 
 from werkzeug.wrappers import Request
 
-from edgetrain import keys, limits
+from edgetrain import limits
+from edgetrain.ids import is_id
 from edgetrain.inputs.refusals import LOG_OPTIONS
 from edgetrain.inputs.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 
@@ -129,7 +130,7 @@ def parse_options(attributes: str) -> RequestOptions:
                 400, "invalid_attribute", f"attribute {name!r}: expected {', '.join(ATTRIBUTE_NAMES)}, once each"
             )
         values[name] = value
-    if "task" in values and not keys.is_id(values["task"]):
+    if "task" in values and not is_id(values["task"]):
         raise Refused(400, "invalid_attribute", "task is invalid: expected 1 to 64 letters, digits, - and _")
     for name, choices in ATTRIBUTE_CHOICES.items():
         if values.get(name, choices[0]) not in choices:

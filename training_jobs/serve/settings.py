@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from edgetrain import keys
 from edgetrain.common.cores import usable_cores
 from edgetrain.errors import UsageError
+from edgetrain.ids import checked_id
 from training_jobs.folders import JobFolders
 
 #: Set by SageMaker if a container must not use port 8080.
@@ -56,7 +56,7 @@ def read_settings(arguments: Sequence[str], environment: Mapping[str, str] = os.
     task = environment.get(TASK_VARIABLE, "")
     try:
         if task or not environment.get(BUCKET_VARIABLE):
-            keys.checked_id(task, TASK_VARIABLE)
+            checked_id(task, TASK_VARIABLE)
     except ValueError as error:
         raise UsageError(str(error)) from error
     port = environment.get(PORT_VARIABLE, str(DEFAULT_PORT))
