@@ -6,13 +6,12 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
-from edgetrain.inputs.base import InputKind
-
 if TYPE_CHECKING:
     from edgetrain.datasets.growth import Growth
     from edgetrain.datasets.opening import Folder
     from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.inputs.base import InputKind
     from edgetrain.tasks.base import Task
 
 
@@ -84,11 +83,11 @@ class ProposeModule(Protocol):
         """
 
 
-def load_source_module(kind: InputKind) -> SourceModule:
+def load_source_module(kind: "InputKind") -> SourceModule:
     """Import the module that reads a kind's labelled files as clients' data."""
     return cast("SourceModule", import_module(f"edgetrain.datasets.{kind.name}.source"))
 
 
-def load_propose_module(kind: InputKind) -> ProposeModule:
+def load_propose_module(kind: "InputKind") -> ProposeModule:
     """Import the module that generates a task for a kind of input."""
     return cast("ProposeModule", import_module(f"edgetrain.datasets.{kind.name}.propose"))

@@ -96,11 +96,11 @@ def test_an_earlier_name_runs_as_a_program():
 
 @pytest.mark.slow
 def test_our_own_files_use_no_earlier_name():
-    about_earlier_names = {"moved.py", "test_moved.py", "upgrading.md"}
+    about_earlier_names = {"moved.py", "test_moved.py", "write.py"}  # the last runs with an earlier commit
     found = set()
     for file in tracked_files():
         if file.suffix in {".py", ".md", ".ipynb", ".toml", ".sh", ".tsv", ""} and file.name not in about_earlier_names:
-            for name in re.findall(r"(?<![\w./])edgetrain(?:\.[a-z_0-9]+)+", (ROOT / file).read_text()):
+            for name in re.findall(r"(?<![\w./])edgetrain(?:\.[a-z]\w*)+", (ROOT / file).read_text()):
                 if find_current_name(name) and name != STORED_RESIZE:
                     found.add(f"{file}: {name}")
     assert found == set()

@@ -14,7 +14,7 @@ from edgetrain.datasets.images.survey import USUAL_PIXELS, ImageSurvey, survey_i
 from edgetrain.datasets.images.task_files import (
     FOUR_BLOCKS_RATE,
     LAST_BLOCK,
-    pretrained_image_task_source,
+    format_pretrained_task,
     small_image_task_source,
 )
 from edgetrain.datasets.kinds import Proposal, TaskRequest
@@ -114,7 +114,7 @@ def _write_source(
 ) -> str:
     if network == SMALL:
         return small_image_task_source(labels, origin, pixels)
-    return pretrained_image_task_source(labels, origin, pixels, network, side)
+    return format_pretrained_task(labels, origin, pixels, network, side)
 
 
 def _check_network(model: str | None) -> None:

@@ -43,7 +43,7 @@ def model():
     return Sequential(
         [
             {_image_input_source(SMALL_SIDE, pixels)}
-            {_rescaling_source(pixels, 1)},
+            {_format_rescaling(pixels, 1)},
             layers.Conv2D(16, 3, activation="relu"),
             layers.MaxPooling2D(),
             layers.Conv2D(32, 3, activation="relu"),
@@ -58,11 +58,11 @@ def model():
 '''
 
 
-def pretrained_image_task_source(
+def format_pretrained_task(
     labels: Sequence[str], origin: TaskOrigin, pixels: tuple[float, float], backbone: str, side: int
 ) -> str:
     """Return the source of a task that classifies images of `side` pixels with a linear layer on a backbone (ADR 52)."""
-    scaling = "" if pixels == USUAL_PIXELS else f"\n            {_rescaling_source(pixels, 255)},"
+    scaling = "" if pixels == USUAL_PIXELS else f"\n            {_format_rescaling(pixels, 255)},"
     arguments, rate = [str(side), *BACKBONES[backbone].arguments], ONE_STEP_RATE
     if backbone == DINOV2.name and origin.kind == "public":
         arguments.append(LAST_BLOCK)
@@ -104,7 +104,7 @@ def _image_input_source(side: int, pixels: tuple[float, float]) -> str:
     return f"layers.Input(({side}, {side}, 3)),  # images are scaled to this size, with pixels from {low:.6g} to {high:.6g}"
 
 
-def _rescaling_source(pixels: tuple[float, float], top: int) -> str:
+def _format_rescaling(pixels: tuple[float, float], top: int) -> str:
     """Return the layer that maps this range of pixels to the range from 0 to `top`."""
     low, high = pixels
     offset = f", {top * low / (low - high):.6g}" if low else ""

@@ -20,7 +20,7 @@ def test_a_mechanism_states_its_terms_and_names_tests_that_exist(file):
     assert [*stated] == ["Neighbouring relation", "Sensitivity", "Sampling", "Accountant", "Test"]
     sources = "".join(
         test.read_text()
-        for part in ("federated", "rounds", "owner")
+        for part in ("federated", "server/rounds", "clients/shared")
         for test in (ROOT / "tests/unit" / part).glob("*.py")
     )
     names = re.findall(r"`([^`]+)`", stated["Test"])

@@ -325,8 +325,12 @@ def test_the_architecture_has_the_order_of_the_import_rules() -> None:
     rules = configparser.ConfigParser()
     rules.read(ROOT / ".importlinter")
     layers = [line.split(" | ") for line in rules["importlinter:contract:layers"]["layers"].strip().splitlines()]
-    rows = (ROOT / "docs" / "architecture.md").read_text().partition("**`edgetrain/`** | |\n")[2].partition("| **")[0]
-    assert [re.findall(r"`(\w+)", row.split("|")[1]) for row in rows.splitlines()] == layers[1:]
+    packages = [name for layer in layers[1:-1] for name in layer]
+    page = (ROOT / "docs" / "architecture.md").read_text()
+    assert re.findall(r"^\| `(\w+)/` \|", page, re.MULTILINE) == packages
+    assert len(packages) == 13
+    drawn = re.findall(r'<text class="t"[^>]*>(\w+)<', (ROOT / "docs/images/packages.svg").read_text())
+    assert sorted(drawn) == sorted(packages)
 
 
 def test_each_difference_from_aws_has_a_state_and_names_tests_that_exist() -> None:

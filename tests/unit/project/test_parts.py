@@ -120,7 +120,9 @@ def test_the_folders_of_unit_tests_mirror_the_packages():
     folders = {path.parent.relative_to("tests/unit").as_posix() for path in files}
     homes = (ROOT / "edgetrain", ROOT)
     assert {folder for folder in folders if not any((home / folder).is_dir() for home in homes)} == {"project"}
-    assert {path.parent.name for path in ROOT.glob("edgetrain/*/__init__.py")} <= folders
+    assert {path.parent.name for path in ROOT.glob("edgetrain/*/__init__.py")} <= {
+        folder.partition("/")[0] for folder in folders
+    }
 
 
 # --- running
