@@ -91,7 +91,11 @@ def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     trainers = {"threadpoolctl"}  # keeps their libraries within an owner's limit on cores
     cameras = {"requests"}  # digest authentication
     assert (
-        programs | readers | trainers | cameras | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"}
+        programs
+        | readers
+        | trainers
+        | cameras
+        | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tomlkit", "tqdm"}
         == DEVICE
     )
     assert set(locked(ROOT / "requirements" / "device.lock")) >= DEVICE
