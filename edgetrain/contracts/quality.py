@@ -1,7 +1,8 @@
 """The record of how well a detector finds objects at its score threshold.
 
 `BoxCounts` count its boxes. `Findings` are those counts and the AP50 for one set of images. `Quality` is the whole record: the
-threshold, and the findings on the test and the training images. The JSON schemas have these names.
+threshold, and the findings on the test and the training images. `SeenPicture` is one image of a report, with its boxes.
+The JSON schemas promise these names, and `pictures` for images.
 """
 
 from typing import Any, Final, Literal, Self
@@ -15,7 +16,7 @@ from edgetrain.contracts.single_examples import drop_examples
 #: The key in a manifest's lineage that holds a detector's `Quality`. It is not a field of the manifest, because devices of earlier
 #: releases refuse fields that they do not know.
 QUALITY: Final = "quality"
-#: Where a score threshold comes from.
+#: Where a score threshold comes from: these images, the base version, the default (`nothing`), or the evaluated `version` itself.
 ChosenOn = Literal["validation", "test", "base", "nothing", "version"]
 #: Why a model was not measured on its training images.
 Unmeasured = Literal["remote", "private", "earlier"]

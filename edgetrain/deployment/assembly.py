@@ -118,6 +118,8 @@ def _synthesise(project: Path, folder: Path, environment: dict[str, str], progre
         text=True,
     ) as child:
         for line in child.stdout or ():
+            if line.startswith("edgetrain: "):  # a new message begins, so the earlier ones were progress
+                lines.clear()
             text = line.rstrip().removeprefix("edgetrain: ")
             if text:
                 lines.append(text)

@@ -1,4 +1,7 @@
-"""Measure a version on test examples that were stored or labelled for another one. Classes and columns are matched by name.
+"""Measure the live version on a new version's test set, so that a promotion compares both on the same examples.
+
+`measure_both` does that. The other functions serve any version and examples that were stored or labelled for another one, whose classes
+and columns are matched by name.
 
 Two `task.json` are involved: `model_spec` is that of the version that is measured, and `test_spec` that of the examples.
 """
@@ -60,7 +63,8 @@ def measure_by_names(
 ) -> Measured:
     """Measure a model by the labels and metrics of the examples, which may have other classes.
 
-    `measure_with` gets each of the model's classes with its position among those of the examples, or None if both have the same.
+    `measure_with` gets None if both have the same classes. Otherwise it gets each of the model's classes with its position among those
+    of the examples; a class that they lack has no position.
 
     Raises:
         NotComparable: the model's answers cannot be matched with these labels.
@@ -101,6 +105,7 @@ def convert_inputs(model_spec: TaskSpec, test_spec: TaskSpec, x: Array, import_n
         raise NotComparable(
             f"it takes inputs of {_format_shape(model_spec)}, and the test set is stored as {_format_shape(test_spec)}"
         )
+    # An empty cell that the import has filled with the mean cannot be told from that value. Only its notes say whether there were any.
     has_unmarked_gaps = any(UNMARKED_GAPS in note for note in import_notes)
     for doubt in columns.inexact:
         applies = has_unmarked_gaps or not doubt.needs_unmarked_gaps
@@ -140,7 +145,7 @@ def measure_version(
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
         if not is_scaled:
             x = convert_inputs(model_spec, test_spec, x, index.notes)
-        if test_spec.masked and model_spec.x != test_spec.x:
+        if test_spec.masked and model_spec.x != test_spec.x:  # padding masks are computed from inputs of `test_spec`
             raise NotComparable("its padding is in other inputs")
         if test_spec.own_metrics or test_spec.masked:
             shutil.copy(program_folder / keys.PROGRAM_FILE, folder)

@@ -59,6 +59,7 @@ ASSEMBLY: Final = (
     "requirements",
     "app.py",
     "cdk.json",
+    "package.json",
     "package-lock.json",
     "LICENSE",
 )

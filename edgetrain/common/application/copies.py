@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.common.application.sources import read_application
+from edgetrain.common.text.names import listed
 from edgetrain.common.user_cache import cache_folder, writable_folder
 from edgetrain.common.whole_files import create_folder, write_files
 from edgetrain.errors import UsageError
@@ -20,6 +21,8 @@ SETTINGS: Final = "cdk.json"
 SUMS: Final = ".application.sha256"
 #: Folders that building, deploying and running create in a copy.
 MADE: Final = frozenset({"node_modules", "build", "cdk.out", "dist", ".edgetrain", "__pycache__"})
+#: Files that appear in a folder when somebody looks at it.
+OF_FILE_MANAGERS: Final = frozenset({".DS_Store", "Thumbs.db", "desktop.ini"})
 #: Number of copies in the cache: the versions used last.
 KEPT: Final = 3
 
@@ -70,11 +73,11 @@ def write_application(folder: Path) -> None:
 
 
 def _remove_file(folder: Path, name: str) -> None:
-    """Delete a file of a copy, and the folders that have nothing but bytecode without it."""
+    """Delete a file of a copy, and the folders that have no source without it."""
     (folder / name).unlink(missing_ok=True)
     for parent in Path(name).parents[:-1]:
         path = folder / parent
-        if path.is_dir() and all(entry.name == "__pycache__" for entry in path.iterdir()):
+        if path.is_dir() and all(entry.name in {"__pycache__", *OF_FILE_MANAGERS} for entry in path.iterdir()):
             shutil.rmtree(path)
 
 
@@ -100,9 +103,11 @@ def _untouched(folder: Path) -> frozenset[str]:
     written = _read_sums(folder)
     if not written:
         raise UsageError(f"{folder} is not empty: choose a new or empty folder")
-    changed = next((name for name, path in _found(folder) if written.get(name) != _sum(path.read_bytes())), None)
-    if changed is not None:
-        raise UsageError(f"{folder} contains a modified application ({changed}): choose a new or empty folder")
+    changed = [
+        name for name, path in _found(folder) if not path.is_file() or written.get(name) != _sum(path.read_bytes())
+    ]
+    if changed:
+        raise UsageError(f"{folder} contains a modified application ({listed(changed)}): choose a new or empty folder")
     return frozenset(written)
 
 
@@ -113,7 +118,7 @@ def _found(folder: Path) -> Iterator[tuple[str, Path]]:
         for file in sorted(files):
             path = Path(parent, file)
             name = path.relative_to(folder).as_posix()
-            if name != SUMS:
+            if name != SUMS and file not in OF_FILE_MANAGERS:
                 yield name, path
 
 

@@ -1,12 +1,13 @@
 """Find the CDK application that a command uses, and the folder for its results."""
 
 import json
+import os
 import shlex
 import sys
 from pathlib import Path
 from typing import Final
 
-from edgetrain.common.application.copies import cached_application
+from edgetrain.common.application.copies import SUMS, cached_application
 from edgetrain.common.application.files import CHECKOUT
 from edgetrain.errors import UsageError
 
@@ -45,13 +46,18 @@ def application_dir() -> Path:
 
 
 def is_application(folder: Path) -> bool:
-    """Return whether the folder contains Edgetrain's CDK application, which names itself in its `package.json`."""
+    """Return whether the folder contains Edgetrain's CDK application, which names itself in its `package.json`.
+
+    A copy that has lost files still counts, so that its build fails and no other application is deployed in its place.
+    """
+    if os.path.isfile(folder / SUMS):  # noqa: PTH113 (no error for a folder that may not be read)
+        return True
     try:
         package = json.loads((folder / "package.json").read_bytes())
     except (OSError, ValueError):
         return False
     is_ours = isinstance(package, dict) and package.get("name") == "edgetrain"
-    return is_ours and (folder / "cdk.json").is_file() and (folder / "stacks").is_dir()
+    return is_ours and ((folder / "cdk.json").is_file() or (folder / "stacks").is_dir())
 
 
 def make_importable() -> Path:

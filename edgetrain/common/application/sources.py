@@ -32,7 +32,7 @@ def find_sources(application: Path, patterns: Iterable[str]) -> dict[str, Path]:
     A folder stands for all its code and data, without hidden files and bytecode. The `__init__.py` of each enclosing package is added.
 
     Raises:
-        BuildFailed: a pattern matches no file.
+        BuildFailed: a pattern matches no file, or a folder has a broken link.
     """
     files = {}
     for pattern in patterns:
@@ -45,6 +45,8 @@ def find_sources(application: Path, patterns: Iterable[str]) -> dict[str, Path]:
             )
         for name in (*names, *_list_package_markers(root, pattern)):
             files[name] = root / name
+            if not files[name].is_file():
+                raise BuildFailed(f"{files[name]} is a broken link or no regular file: repair or delete it")
     return dict(sorted(files.items()))
 
 
@@ -71,7 +73,7 @@ def _list_files(root: Path, match: Path) -> Iterator[str]:
     """Yield the name of a file, or those of the sources in a folder, relative to `root`."""
     if match.is_file():
         yield match.relative_to(root).as_posix()
-    for parent, folders, files in os.walk(match):
+    for parent, folders, files in os.walk(match, followlinks=True):
         folder = Path(parent).relative_to(root).as_posix()
         folders[:] = [name for name in folders if _is_source(folder, name)]
         yield from (f"{folder}/{name}" for name in files if _is_source(folder, name))

@@ -1,4 +1,4 @@
-"""Note wrong units and codes for gaps in a table's columns of numbers (ADR 75).
+"""Note wrong units in a table's columns of numbers, and codes for gaps such as -999 (ADR 75).
 
 Real clients differ, too. So the other columns decide how large a difference in one column has to be.
 """
@@ -15,7 +15,7 @@ from edgetrain.datasets.tables.unit_notes import describe_other_unit
 MIN_SHARE_APART: Final = 0.3
 #: Among fewer clients, it means little to have the lowest or the highest values.
 MIN_RANKED_CLIENTS: Final = 10
-#: A client is unusual as a whole if it has them in this many columns, and in half of all.
+#: A client is unusual as a whole if it has the lowest or the highest values in this many columns, and in half of all.
 MIN_EXTREME_COLUMNS: Final = 4
 
 

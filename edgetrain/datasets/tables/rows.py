@@ -1,6 +1,12 @@
 """Import tables, in which each row is an example.
 
-An import encodes the tables one by one, joins the rows of each client, and splits these into a training and a test part.
+An import encodes the tables one by one, joins the rows of each client, and splits these into a training and a test part. The
+options say who the clients are:
+
+- by default, each file or folder is one;
+- `client_column` names each row's client;
+- `clients` is a number of made-up clients, among which all rows are divided;
+- `owner` is the name of a site or a device that reads its own tables, and is the only client.
 """
 
 from collections import Counter, defaultdict
@@ -28,7 +34,7 @@ from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableE
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
-from edgetrain.inputs.tables.columns import Columns, Date, Number
+from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
 from edgetrain.inputs.tables.persons import Persons
 from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
@@ -79,10 +85,13 @@ class _Findings:
 
     def _recognise_rows(self, table: Table, x: Array, columns: Columns) -> None:
         """Find a table's rows among those that the task had with other columns, by encoding them as it did then."""
-        for earlier in (Columns.of_json(one) for one in self.sides.known.columns if one != columns.to_json()):
-            filled = (replace(one, mean=one.mean or 0.0) if isinstance(one, Number) else one for one in earlier.columns)
+        for stored in self.sides.known.columns:
+            if stored == columns.to_json():
+                continue
+            earlier = Columns.of_json(stored)
             try:
-                self.sides.recognise(x, Columns(*filled).encode(earlier.fill_added(replace(table, notes=[]))))
+                completed = earlier.fill_added(replace(table, notes=[]))
+                self.sides.recognise(x, _allow_gaps(earlier).encode(completed))
             except DataFileInvalid:
                 self.remarks.name(
                     "Rows may change sides, because they lack the columns of an earlier version", table.name
@@ -100,10 +109,11 @@ class TableSource(ClientSource):
         self._tables = tables
         self._hold_out = hold_out
         self._encoder = TableEncoder(task, tables, skips_new_classes=skips_new_classes)
+        #: Which columns are labels (`learned`), and the encoding of the inputs if the task declares one (`columns`).
         self._form = self._encoder.form
         self._clients = options.clients or len(tables)
         self.reading = self._encoder.reading
-        self.has_owners = options.clients is None
+        self.has_owners = options.clients is None  # the clients are real, and not made up
         check_columns(task, self._form, options)
         if options.owner is None and options.label_column is not None:
             for _, table in islice(tables.read(self.reading, Remarks()), 1):
@@ -117,10 +127,12 @@ class TableSource(ClientSource):
 
     def description(self) -> Mapping[str, Any]:
         """Return the tables by hash, and the options that were given."""
-        options = {**asdict(self._tables.options.reading), **asdict(self._tables.options), "reading": None}
-        columns = self._form.columns.columns if self._form.columns else ()
-        if all(column.day_first == options["day_first"] for column in columns if isinstance(column, Date)):
-            del options["day_first"]  # it changes nothing
+        options = asdict(self._tables.options)
+        options = options.pop("reading") | options
+        declared = self._form.columns.columns if self._form.columns else ()
+        dates = [column for column in declared if isinstance(column, Date)]
+        if all(date.day_first == options["day_first"] for date in dates):
+            del options["day_first"]  # it changes nothing, so it must not change the data set's id
         description: dict[str, Any] = {
             "kind": self.kind,
             "files": self._tables.hashes(),
@@ -143,7 +155,7 @@ class TableSource(ClientSource):
         inputs = self.inputs if self._encoder.has_examples else None
         columns = None if inputs is None else inputs.columns
         if columns is not None and not self._form.columns:
-            self.columns = columns.names
+            self.columns = columns.names  # the data set remembers the order that the first table has decided
         findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), Neighbours(self._hold_out))
         self.origins = {"train": findings.origins}
         differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)
@@ -219,6 +231,17 @@ class TableSource(ClientSource):
         persons = np.concatenate(findings.persons) if findings.persons else None
         files = repeat_files(findings.files) if findings.files else None
         return make_parts(self._task, rows.client, rows.where, rows.examples, hold_out, findings.sides, persons, files)
+
+
+def _allow_gaps(encoding: Columns) -> Columns:
+    """Return an encoding in which each column of numbers has a mean for its empty cells."""
+    columns: list[Column] = []
+    for column in encoding.columns:
+        if isinstance(column, Number):
+            columns.append(replace(column, mean=column.mean or 0.0))
+        else:
+            columns.append(column)
+    return Columns(*columns)
 
 
 def _divide_table(encoded: EncodedTable, examples: Examples, client: str) -> Iterator[_ClientRows]:

@@ -52,7 +52,10 @@ def find_handler_folder(lambdas: Path, kind: str, name: str) -> Path:
         raise UsageError(f"{kind} {name} has no handler: expected lambdas/GROUP/{handler}")
     if len(found) > 1:
         paths = " and ".join(str(path.relative_to(lambdas.parent)) for path in found)
-        raise UsageError(f"{kind} {name} has several handlers, {paths}: keep one of them")
+        raise UsageError(
+            f"{kind} {name} has several handlers, {paths}: keep one of them. After an upgrade, move your changes "
+            "into the groups, and delete all handlers' folders that are directly in lambdas/"
+        )
     return found[0].parent
 
 

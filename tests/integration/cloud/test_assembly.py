@@ -97,3 +97,9 @@ def test_old_ones_go(project, tmp_path):
 def test_without_an_application(tmp_path):
     with pytest.raises(UsageError, match="edgetrain app DIR"):
         assembly(tmp_path / "cache", print, tmp_path)
+
+
+def test_a_refusal_leaves_out_the_progress_before_it(project, tmp_path):
+    (project / "app.py").write_text(f"{APP}print('edgetrain: no handler', file=sys.stderr); sys.exit(2)")
+    with pytest.raises(UsageError, match=r"cannot be synthesised: no handler$"):
+        assembly(tmp_path / "cache", print, project)

@@ -10,7 +10,7 @@ const CUTOFF = 0.92;
 const ZERO_CROSSINGS = 32;
 /** The window's shape, which takes 80 dB from all above the Nyquist frequency. */
 const KAISER_BETA = 8;
-/** Usual rates need at most 640 phases. Others get the nearest earlier one of this many. */
+/** A phase is a position of an output sample between two input samples. Usual rates have at most 640; more are rounded down to these. */
 const MAX_PHASES = 2048;
 
 export function sinc(x: number): number {

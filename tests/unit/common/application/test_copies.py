@@ -96,3 +96,13 @@ def test_the_cache_has_the_versions_that_were_used_last(files: dict[str, bytes])
     assert [folder.exists() for folder in made] == [False, False, *[True] * KEPT]
     assert found(made[-1]) == files
     assert cached_application() == made[-1]
+
+
+def test_all_changes_are_named_and_a_file_managers_are_none(tmp_path: Path) -> None:
+    write_application(mine := tmp_path / "mine")
+    (mine / "stacks" / ".DS_Store").touch()
+    write_application(mine)
+    for name in ("app.py", "stacks/edge.py"):
+        (mine / name).write_text("my own")
+    with pytest.raises(UsageError, match=r"\(app\.py.+stacks/edge\.py\)"):
+        write_application(mine)

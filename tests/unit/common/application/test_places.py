@@ -8,7 +8,8 @@ import pytest
 
 from edgetrain.common.application import places
 from edgetrain.common.application.copies import SUMS, write_application
-from edgetrain.errors import UsageError
+from edgetrain.deployment.assembly import source_hash
+from edgetrain.errors import BuildFailed, UsageError
 from tests.helpers.project import ROOT
 
 
@@ -79,3 +80,12 @@ def test_a_cache_that_cannot_be_written(installed: Path, monkeypatch: pytest.Mon
         UsageError, match=r"cannot be unpacked to .*Not a directory.*: set XDG_CACHE_HOME to a writable folder"
     ):
         places.application_dir()
+
+
+@pytest.mark.parametrize("lost", ["cdk.json", "package.json", "stacks"])
+def test_a_copy_that_has_lost_a_file_is_not_replaced_by_another(tmp_path: Path, monkeypatch, lost: str) -> None:
+    write_application(mine := tmp_path / "mine")
+    (mine / lost).rename(tmp_path / lost)
+    monkeypatch.chdir(mine)
+    with pytest.raises(BuildFailed, match=f"mine has no {lost}"):
+        source_hash(places.application_dir())

@@ -29,3 +29,12 @@ def test_an_application_uses_the_installed_package_unless_it_has_one(tmp_path):
     assert find_sources(tmp_path, ["edgetrain"])["edgetrain/errors.py"] == ROOT / "edgetrain/errors.py"
     write_files(tmp_path, {"edgetrain/own.py": b"", f"{ENGINES}/engine-linux-arm64.so": b""})
     assert find_sources(tmp_path, ["edgetrain"]) == {"edgetrain/own.py": tmp_path / "edgetrain/own.py"}
+
+
+def test_links_are_followed_and_a_broken_one_is_named(tmp_path):
+    write_files(tmp_path, {"jobs/train.py": b"", "elsewhere/app.py": b""})
+    (tmp_path / "jobs/serve").symlink_to(tmp_path / "elsewhere")
+    assert list(find_sources(tmp_path, ["jobs"])) == ["jobs/serve/app.py", "jobs/train.py"]
+    (tmp_path / "jobs/gone.py").symlink_to(tmp_path / "nothing")
+    with pytest.raises(BuildFailed, match=r"gone\.py is a broken link"):
+        find_sources(tmp_path, ["jobs"])
