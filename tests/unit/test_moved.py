@@ -100,7 +100,8 @@ def test_our_own_files_use_no_earlier_name():
     found = set()
     for file in tracked_files():
         if file.suffix in {".py", ".md", ".ipynb", ".toml", ".sh", ".tsv", ""} and file.name not in about_earlier_names:
-            for name in re.findall(r"(?<![\w./])edgetrain(?:\.[a-z]\w*)+", (ROOT / file).read_text()):
+            text = (ROOT / file).read_text().replace("\\.", ".")  # also in regular expressions
+            for name in re.findall(r"(?<![\w./])edgetrain(?:\.[a-z]\w*)+", text):
                 if find_current_name(name) and name != STORED_RESIZE:
                     found.add(f"{file}: {name}")
     assert found == set()

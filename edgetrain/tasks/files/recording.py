@@ -28,7 +28,7 @@ from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
 
 #: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory,
 #: and a line of progress for the terminal's settings.
-SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.tasks\.phases)\b")
+SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.common\.phases)\b")
 #: These only look for a task's sources, whose checksum is compared separately.
 FINDING: Final = (
     "edgetrain.tasks.files.loading",
