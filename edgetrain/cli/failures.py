@@ -50,14 +50,29 @@ def exit_code(error: BaseException) -> int:
 
 
 def explained(error: Exception) -> Exception:
-    """Return the error, or a clearer one if a package is not installed."""
+    """Return the error, or a clearer one if a package is not installed or AWS throttles a request."""
     if isinstance(error, ModuleNotFoundError):
         package = (error.name or "").split(".")[0]
         if package in NOT_ON_DEVICES:
             return ExtraMissing(
                 f"this command needs the package {package}, which is not installed: {install_command()}"
             )
-    return error
+    return _explain_throttling(error) or error
+
+
+def _explain_throttling(error: Exception) -> Exception | None:
+    """Return an error with a remedy if this is AWS's error for a throttled request, or a transient one that it has caused."""
+    is_translated = type(error) in (errors.TransientError, errors.FunctionUnavailable)
+    cause = error.__cause__ if is_translated else error
+    if not type(cause).__module__.startswith("botocore"):  # a device has no botocore
+        return None
+    from botocore.exceptions import ClientError
+
+    from edgetrain.storage.failures import explain_throttling
+
+    if not isinstance(cause, ClientError) or (explanation := explain_throttling(cause)) is None:
+        return None
+    return type(error)(explanation) if is_translated else errors.TransientError(explanation)
 
 
 def code_of(error: BaseException) -> str:

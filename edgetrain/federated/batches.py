@@ -11,6 +11,13 @@ def count_batches(run_input: RunInput, clients: int) -> int:
     return min(clients, turns * run_input.max_concurrency, limits.MAX_BATCHES)
 
 
+def choose_concurrency(quota: int | None) -> int:
+    """Return the default `max_concurrency` in an account with this quota of concurrent executions, which is None if it is unknown."""
+    if quota is None:
+        return limits.DEFAULT_MAX_CONCURRENCY
+    return max(1, min(limits.DEFAULT_MAX_CONCURRENCY, quota - limits.SPARE_EXECUTIONS))
+
+
 def with_concurrency(run_input: RunInput, functions: int) -> RunInput:
     """Return the input with `max_concurrency` set to `functions`. A round's deadline is adjusted, unless the user has set it."""
     changed = run_input.model_copy(update={"max_concurrency": functions})

@@ -10,10 +10,21 @@ from edgetrain.contracts.invocations import NOT_READY
 from edgetrain.errors import FunctionUnavailable, ObjectNotFound, TransientError
 
 MISSING = frozenset({"404", "NoSuchKey", "NoSuchVersion", "NotFound"})
-TRANSIENT = frozenset(
+THROTTLED = frozenset(
+    {
+        "429",
+        "KMS.ThrottlingException",  # from S3, for an object with a KMS key
+        "ProvisionedThroughputExceededException",
+        "RequestLimitExceeded",
+        "SlowDown",
+        "Throttling",
+        "ThrottlingException",
+        "TooManyRequestsException",
+    }
+)
+TRANSIENT = THROTTLED | frozenset(
     {
         "409",
-        "429",
         "500",
         "502",
         "503",
@@ -22,20 +33,13 @@ TRANSIENT = frozenset(
         "InternalError",
         "InternalFailure",
         "InternalServerError",
-        "KMS.ThrottlingException",  # from S3, for an object with a KMS key
         # it was completed by a request whose answer was lost, or was aborted because of its age: start again
         "NoSuchUpload",
         "OperationAborted",
-        "ProvisionedThroughputExceededException",
-        "RequestLimitExceeded",
         "RequestTimeout",
         "RequestTimeTooSkewed",
         "ServiceException",
         "ServiceUnavailable",
-        "SlowDown",
-        "ThrottlingException",
-        "Throttling",
-        "TooManyRequestsException",
         "TransactionConflictException",
         "TransactionInProgressException",
     }
@@ -76,6 +80,18 @@ def is_contended(error: BaseException | None) -> bool:
     return isinstance(error, ClientError) and (
         code_of(error) == "TransactionConflictException" or not TRANSIENT_REASONS.isdisjoint(cancellation_codes(error))
     )
+
+
+def explain_throttling(error: ClientError) -> str | None:
+    """Return the cause and the remedy for a person if AWS has throttled the request, and otherwise None."""
+    if code_of(error) not in THROTTLED:
+        return None
+    if error.operation_name == "Invoke":
+        return (
+            "all concurrent Lambda executions of the account are in use: try again when no run is active, or raise the quota "
+            "(docs/runbook.md#functions-throttled)"
+        )
+    return f"AWS is throttling the account's requests ({error.operation_name}): run the command again in a minute"
 
 
 @contextmanager

@@ -13,7 +13,6 @@ from aws_cdk import aws_kms as kms
 
 from edgetrain.common.grants import Access, Objects
 from edgetrain.common.key_patterns import INCOMING
-from edgetrain.deployment.constructs.access import allow_without_resource
 from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.sites.waking import grant_wake_sites
@@ -85,6 +84,7 @@ class RouteFunctions:
             timeout=Duration.seconds(spec.seconds),
             lambdas=self.lambdas,
             is_traced=spec.is_traced,
+            reads_quota=spec.reads_quota,
         )
         if spec.wakes_sites:
             grant_wake_sites(function, function.role)
@@ -107,15 +107,13 @@ class RouteFunctions:
         )
 
     def _build_grants(self, spec: Function) -> list[iam.PolicyStatement]:
-        """Return the statements that `Access` cannot express: for the publisher's key, the mask keeper and the account's quota."""
+        """Return the statements that `Access` cannot express: for the publisher's key and the mask keeper."""
         grants = [
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
             for action in spec.publisher
         ]
         if spec.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
             grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
-        if spec.reads_quota:
-            grants.append(allow_without_resource("lambda:GetAccountSettings"))
         return grants
 
     @cached_property

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from edgetrain import limits
 from edgetrain.cli import advice, console
 from edgetrain.cli.failures import FAILED
 from edgetrain.cli.interrupts import signals_interrupt
@@ -39,14 +38,19 @@ def doctor(
         bool,
         typer.Option(
             "--deployed",
-            help="Check the deployment instead: the console's reading routes, a prediction, a detection and a device.",
+            help="Check the deployment instead: the console's routes, a prediction, a detection, a device, a round and the ticks.",
         ),
     ] = False,
     target: Annotated[Target, typer.Option(help="Deployment target to check for.")] = Target.EMBEDDED,
     max_concurrency: Annotated[
-        int,
-        typer.Option(min=1, max=1000, help="aws: the `max_concurrency` of your runs, to compare with Lambda's quota."),
-    ] = limits.DEFAULT_MAX_CONCURRENCY,
+        int | None,
+        typer.Option(
+            min=1,
+            max=1000,
+            help="aws: the `max_concurrency` of your runs, to compare with Lambda's quota.",
+            show_default="a run's default",
+        ),
+    ] = None,
     serverless_concurrency: Annotated[
         int | None,
         typer.Option(
@@ -59,7 +63,7 @@ def doctor(
     endpoints: Annotated[
         int,
         typer.Option(
-            min=1,
+            min=0,
             max=100,
             help="aws: the number of tasks in `-c serve`; each has its own endpoint, besides the shared one.",
         ),
@@ -75,8 +79,8 @@ def doctor(
 ) -> None:
     """Check whether this machine or an AWS account meets Edgetrain's requirements, and suggest fixes.
 
-    Exits with code 1 if a check fails; warnings do not count. Changes nothing, except that `--deployed` creates a machine user, a device
-    and an image, and deletes them again. Its output contains no account number and no secret.
+    Exits with code 1 if a check fails; warnings do not count. Changes nothing, except that `--deployed` creates a machine user, a device,
+    an image and a run, and deletes them again. Its output contains no account number and no secret.
     """
     typed = {name for name in context.params if advice.is_typed(name, context)}
     for name in REQUIREMENTS if deployed else ("stack",):
@@ -102,7 +106,7 @@ def doctor(
     for finding in _look(target, wanted, port, data_dir):
         findings.append(finding)
         if not as_json:
-            _show(finding)
+            show_finding(finding)
     if as_json:
         _emit(target, findings)
     if any(finding.level == "fail" for finding in findings):
@@ -114,7 +118,7 @@ def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None
 
     with signals_interrupt():
         document = Deployment(lambda: find_connection(cloud, data_dir, stack), console).doctor(
-            None if as_json else _show
+            None if as_json else show_finding
         )
     if as_json:
         console.emit(document)
@@ -150,7 +154,8 @@ def _of_running_cloud(data_dir: Path) -> "Iterator[Finding]":
         yield from run_check(operators.TOPIC, Connection.embedded(running.endpoint), operators.second_factors)
 
 
-def _show(finding: "Finding | DoctorFinding") -> None:
+def show_finding(finding: "Finding | DoctorFinding") -> None:
+    """Print a finding, and its remedy below it."""
     line = console.stdout()
     line.print(f"{finding.level:4}", style=STYLES[finding.level], end="  ")
     line.print(f"{finding.what}: {finding.found}", soft_wrap=True)

@@ -4,13 +4,16 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from botocore.exceptions import BotoCoreError, ClientError
+from botocore.exceptions import BotoCoreError, ClientError, UnknownRegionError
 
 from edgetrain import limits
 from edgetrain.cli.doctor import operators, serverless
+from edgetrain.deployment.endpoint_settings import divide_concurrency
+from edgetrain.federated.batches import choose_concurrency
 from edgetrain.sdk.cloud.outputs import stack_names
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
-from edgetrain.storage.failures import code_of
+from edgetrain.sdk.doctor.stack_failures import WITHOUT_CLOUDFRONT, explain_failure
+from edgetrain.storage.failures import code_of, message_of
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
@@ -53,26 +56,39 @@ Check = Callable[["Connection"], Iterator[Finding]]
 class Wanted:
     """Capacity that a deployment and its runs need."""
 
-    max_concurrency: int = limits.DEFAULT_MAX_CONCURRENCY
+    #: None: that of a run without this setting.
+    max_concurrency: int | None = None
     #: None: the endpoints divide a new account's quota, as in a deployment.
     serverless_concurrency: int | None = None
     #: Besides the shared one.
     endpoints: int = 2
-    training_instance: str = "ml.m5.xlarge"
+    #: The kinds of endpoints that are deployed, and not on instances.
+    are_own_serverless: bool = True
+    is_shared_serverless: bool = True
+    #: None without central training.
+    training_instance: str | None = "ml.m5.xlarge"
+    cloudfront: bool = True
 
 
 def of_the_account(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     """Run all checks, or stop after the first ones if the region or the credentials are missing."""
-    for check in (_region, _credentials):
-        found = check(connection)
+    for found in check_access(connection):
         yield found
         if found.level == "fail":
             return
     yield from run_check("bootstrap", connection, _bootstrap)
     yield from run_check("lambda concurrency", connection, lambda cloud: _lambda(cloud, wanted.max_concurrency))
     yield from run_check("sagemaker", connection, lambda cloud: _sagemaker(cloud, wanted))
-    yield from run_check("stacks", connection, _stacks)
+    if wanted.cloudfront:
+        yield from run_check("cloudfront", connection, _check_cloudfront)
+    yield from run_check("stacks", connection, check_stacks)
     yield from run_check(operators.TOPIC, connection, operators.second_factors)
+
+
+def check_access(connection: "Connection") -> Iterator[Finding]:
+    """Check the region and then the credentials. The caller stops at the first failure."""
+    yield _region(connection)
+    yield _credentials(connection)
 
 
 def run_check(topic: str, connection: "Connection", check: Check) -> Iterator[Finding]:
@@ -98,7 +114,11 @@ def _region(connection: "Connection") -> Finding:
     if not region:
         found = "no region is set" if session.get_credentials() else "neither a region nor credentials are set"
         return fail("region", found, "export AWS_REGION=eu-central-1 (or another one)")
-    if session.get_partition_for_region(region) != PARTITION:
+    try:
+        partition = session.get_partition_for_region(region)
+    except UnknownRegionError:
+        return fail("region", f"{region} is not an AWS region", "export AWS_REGION=eu-central-1 (or another one)")
+    if partition != PARTITION:
         found = f"{region} is not in the partition {PARTITION}"
         return fail("region", found, "choose a region of the commercial partition")
     missing = missing_services(region)
@@ -130,7 +150,7 @@ def _credentials(connection: "Connection") -> Finding:
 
 
 def _bootstrap(connection: "Connection") -> Iterator[Finding]:
-    do = "cdk bootstrap (once for each account and region)"
+    do = "cdk bootstrap (once for each account and region), which `edgetrain deploy` runs for you"
     try:
         version = int(connection.client("ssm").get_parameter(Name=BOOTSTRAP)["Parameter"]["Value"])
     except ClientError as error:
@@ -144,12 +164,14 @@ def _bootstrap(connection: "Connection") -> Iterator[Finding]:
         yield ok("bootstrap", f"version {version}")
 
 
-def _lambda(connection: "Connection", max_concurrency: int) -> Iterator[Finding]:
+def _lambda(connection: "Connection", max_concurrency: int | None) -> Iterator[Finding]:
     what = "lambda concurrency"
     limit = connection.client("lambda").get_account_settings()["AccountLimit"]
     free, whole = int(limit["UnreservedConcurrentExecutions"]), int(limit["ConcurrentExecutions"])
+    # A run adapts to less than a new account's quota, too, but that deserves the warning.
+    max_concurrency = max_concurrency or choose_concurrency(max(free, limits.DEFAULT_MAX_CONCURRENCY))
     found = f"{free} of {whole} unreserved; a run with max_concurrency {max_concurrency} needs {max_concurrency}"
-    if free >= max_concurrency + limits.CONCURRENT_BESIDE_CLIENTS:
+    if free >= max_concurrency + limits.SPARE_EXECUTIONS:
         yield ok(what, found)
     elif free >= max_concurrency:
         yield ok(what, f"{found}, so the API may be busy while its clients train")
@@ -159,11 +181,21 @@ def _lambda(connection: "Connection", max_concurrency: int) -> Iterator[Finding]
 
 
 def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
+    count = wanted.endpoints if wanted.are_own_serverless else 0
+    if wanted.is_shared_serverless:
+        count += 1
+    instance = wanted.training_instance
+    if not count and instance is None:
+        return
     quotas = _sagemaker_quotas(connection, "list_service_quotas")
-    needed = (serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA))
-    if None in (*needed, _training_quota(quotas, wanted.training_instance)):
+    needed = [serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA)]
+    if None in needed or (instance is not None and _training_quota(quotas, instance) is None):
         # The first list leaves out quotas without a value for this account.
         quotas = _sagemaker_quotas(connection, "list_aws_default_service_quotas") | quotas
+    if instance is not None:
+        yield _training(quotas, instance)
+    if not count:
+        return
     region = _session(connection).region_name
     if region not in SERVERLESS_REGIONS:
         yield warn(
@@ -171,9 +203,8 @@ def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
             f"{region} may not offer them",
             f"{serverless.WITHOUT_SERVERLESS}, or choose another region",
         )
-    yield _training(quotas, wanted.training_instance)
-    others = serverless.list_other_concurrency(connection)
-    yield from serverless.check_quotas(quotas, others, wanted.endpoints + 1, wanted.serverless_concurrency)
+    each = wanted.serverless_concurrency or divide_concurrency(wanted.endpoints + 1)
+    yield from serverless.check_quotas(quotas, serverless.list_other_concurrency(connection), count, each)
 
 
 def _sagemaker_quotas(connection: "Connection", listing: str) -> dict[str, int]:
@@ -197,7 +228,18 @@ def _training(quotas: Mapping[str, int], instance: str) -> Finding:
     return warn(what, f"the quota for {instance} is 0", do)
 
 
-def _stacks(connection: "Connection") -> Iterator[Finding]:
+def _check_cloudfront(connection: "Connection") -> Iterator[Finding]:
+    """Fail if the organisation forbids CloudFront. No request that only reads shows whether AWS has verified the account for it."""
+    try:
+        connection.client("cloudfront").list_distributions(MaxItems="1")
+    except ClientError as error:
+        if "service control policy" not in message_of(error):
+            raise
+        yield fail("cloudfront", message_of(error), WITHOUT_CLOUDFRONT)
+
+
+def check_stacks(connection: "Connection") -> Iterator[Finding]:
+    """Count the deployed stacks, or warn of each that is not complete, with the cause."""
     formation, names, deployed = connection.client("cloudformation"), stack_names(), {}
     for name in names:
         try:
@@ -208,6 +250,10 @@ def _stacks(connection: "Connection") -> Iterator[Finding]:
     unhealthy = {name: status for name, status in deployed.items() if status not in HEALTHY}
     if unhealthy:
         for name, status in unhealthy.items():
+            if failure := explain_failure(formation, name):
+                cause, remedy = failure
+                yield warn("stacks", f"{name} is {status}, because of {cause}", remedy)
+                continue
             do = f"wait if it is in progress; otherwise: aws cloudformation describe-stack-events --stack-name {name}"
             yield warn("stacks", f"{name} is {status}", do)
     else:

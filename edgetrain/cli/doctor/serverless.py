@@ -3,7 +3,6 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
-from edgetrain import limits
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.sdk.cloud.outputs import ENDPOINT, stack_outputs
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
@@ -14,8 +13,8 @@ if TYPE_CHECKING:
 #: Parts of the names of SageMaker's quotas.
 CONCURRENCY_QUOTA, NUMBER_QUOTA = "total concurrency", "number of serverless endpoints"
 WITHOUT_SERVERLESS: Final = (
-    "deploy with -c endpoints=no, which leaves out predictions, or with -c instance_type=ml.c5.large "
-    "-c shared_instance_type=ml.c5.large, which costs money while it is deployed"
+    "deploy with -c endpoints=no, which leaves out predictions, or with -c shared_instance_type=ml.c5.large "
+    "(and -c instance_type=ml.c5.large if tasks have their own endpoints), which costs money while it is deployed"
 )
 MORE: Final = "request an increase (Service Quotas, SageMaker)"
 
@@ -39,11 +38,8 @@ def list_other_concurrency(connection: "Connection") -> list[int]:
     return found
 
 
-def check_quotas(
-    quotas: Mapping[str, int], others: Collection[int], endpoints: int, concurrency: int | None
-) -> Iterator[Finding]:
-    """Check that `endpoints` more fit beside the `others`, each with `concurrency`; None divides a new account's quota among them."""
-    each = concurrency or max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // endpoints, 1)
+def check_quotas(quotas: Mapping[str, int], others: Collection[int], endpoints: int, each: int) -> Iterator[Finding]:
+    """Check that `endpoints` more fit beside the `others`, with a concurrency of `each`."""
     yield _check_concurrency(find_quota(quotas, CONCURRENCY_QUOTA), sum(others), endpoints, each)
     yield _check_number(find_quota(quotas, NUMBER_QUOTA), len(others), endpoints)
 

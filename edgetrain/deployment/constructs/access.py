@@ -28,7 +28,7 @@ WITHOUT_RESOURCE: Final[dict[str, str]] = {
     "logs:PutResourcePolicy": "as CreateLogDelivery: the delivery service writes under a resource policy",
     "logs:DescribeResourcePolicies": "as PutResourcePolicy",
     "logs:DescribeLogGroups": "as CreateLogDelivery: it checks that the group exists",
-    "lambda:GetAccountSettings": "a plan compares a run with the account's quota of concurrent executions",
+    "lambda:GetAccountSettings": "a run and its plan are fitted to the account's quota of concurrent executions",
 }
 NO_RESOURCE_REASON: Final = (
     "the actions of edgetrain/deployment/constructs/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"

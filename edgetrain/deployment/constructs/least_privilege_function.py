@@ -82,6 +82,7 @@ class LeastPrivilegeFunction(Construct):
         function_name: str | None = None,
         disk_mb: int | None = None,
         is_traced: bool = True,
+        reads_quota: bool = False,
     ) -> None:
         """Create the function, its role and its log group.
 
@@ -103,6 +104,7 @@ class LeastPrivilegeFunction(Construct):
             function_name: A fixed physical name. Default: a generated one.
             disk_mb: The size of `/tmp`. Default and minimum: 512 MB.
             is_traced: False for a function that is also called while nothing happens: a trace costs more than such a call.
+            reads_quota: Whether it reads the account's quota of concurrent executions. In a VPC it never does: Lambda may be out of reach.
 
         Raises:
             UsageError: the folder of its handler is missing, or exists twice.
@@ -118,6 +120,9 @@ class LeastPrivilegeFunction(Construct):
             removal_policy=RemovalPolicy.DESTROY,
             encryption_key=None if storage is None else storage.key,
         )
+        if reads_quota and network is None:
+            grants = [*grants, allow_without_resource("lambda:GetAccountSettings")]
+            environment = {**environment, "READS_QUOTA": "yes"}
         self.role = self._create_role(
             log_group,
             [*(build_statements(access, storage) if access and storage else ()), *grants],

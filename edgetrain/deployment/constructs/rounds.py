@@ -99,6 +99,7 @@ EVALUATION_RESULTS: Final = (STATISTICS, QUALITY, RUN_REFERENCES)
 
 STATES: Final[dict[str, StateSpec]] = {
     "StartRun": StateSpec(
+        reads_quota=True,
         access=Access(
             data=Objects(reads=(DATA_POINTER, DATA_INDEX)),
             models=Objects(reads=(PROGRAMS, STRATEGIES, *BASE_VERSIONS, DELETED_VERSIONS, SERVED)),

@@ -34,6 +34,7 @@ class StateSpec:
     runs_models: bool = False
     counts_privacy: bool = False
     writes_model_files: bool = False
+    reads_quota: bool = False
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -79,6 +80,7 @@ def create_state_functions(
             timeout=Duration.seconds(spec.timeout_seconds),
             lambdas=lambdas,
             network=network,
+            reads_quota=spec.reads_quota,
         )
         for state, spec in states.items()
     }

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final, TypeVar
 
 import boto3
@@ -15,7 +15,15 @@ from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import Contract
 from edgetrain.deployment.handlers.descriptions import new_session
-from edgetrain.deployment.handlers.lambda_runtime import PATIENT, Handler, Telemetry, client, endpoint_names, named
+from edgetrain.deployment.handlers.lambda_runtime import (
+    PATIENT,
+    PROMPT,
+    Handler,
+    Telemetry,
+    client,
+    endpoint_names,
+    named,
+)
 from edgetrain.errors import KeyUnusable
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
@@ -25,6 +33,7 @@ from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
 from edgetrain.server.state.mask_keeper import DeployedKeeper
 from edgetrain.server.state.privacy_budgets import Describe
+from edgetrain.server.state.quotas import concurrency_quota
 from edgetrain.server.state.sessions import RoleSessions, acting, shared_session
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.server.state.waiting import StepFunctionsTasks
@@ -57,6 +66,8 @@ def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
     if "CLIENT_MEMORY_MB" in environment:
         sizes = named(environment, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB")
         stores = replace(stores, memory=FunctionMemory(*map(int, sizes)))
+    if "READS_QUOTA" in environment:
+        stores = replace(stores, concurrency_quota=partial(concurrency_quota, client("lambda", PROMPT)))
     keeper = environment.get("MASK_KEEPER")
     return replace(stores, keeper=DeployedKeeper(client("lambda", SUMMING), keeper)) if keeper else stores
 

@@ -2,13 +2,16 @@
 
 import json
 
-from edgetrain.errors import TransientError
+from edgetrain.errors import FunctionUnavailable, TransientError
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
+from edgetrain.storage.failures import translated
 
 
 def invoke_tick(connection: Connection, name: str) -> None:
     """Run the function of the output `<name>Function` once, and wait until it ends.
+
+    If Lambda has no room for it, this returns at once: its rule calls it again each minute.
 
     Raises:
         NotDeployed: the deployment does not have it.
@@ -16,7 +19,11 @@ def invoke_tick(connection: Connection, name: str) -> None:
     """
     outputs, output = read_outputs(connection), f"{name}Function"
     require(outputs, [output], f"the function {name} is", connection)
-    reply = connection.client("lambda").invoke(FunctionName=outputs[output], Payload=b"{}")
+    try:
+        with translated(f"the function {name}"):
+            reply = connection.client("lambda").invoke(FunctionName=outputs[output], Payload=b"{}")
+    except FunctionUnavailable:
+        return
     answer = json.loads(reply["Payload"].read())
     if "FunctionError" in reply:
         raise TransientError(f"{name} has failed, and tries again each minute: {answer.get('errorMessage')}")

@@ -24,6 +24,7 @@ from edgetrain.sdk.sites.data_keys import check_keys
 from edgetrain.server.state.causes import failure_of
 from edgetrain.storage.base import ObjectStore, read_record
 from edgetrain.storage.executions import StepFunctionsExecutions
+from edgetrain.storage.failures import translated
 from edgetrain.storage.s3 import S3ObjectStore
 
 
@@ -81,7 +82,8 @@ class InAccount:
                 "wake": self._output("Wake"),
             }
         )
-        reply = self.connection.client("lambda").invoke(FunctionName=self._output("Courier"), Payload=payload)
+        with translated("the site's function"):
+            reply = self.connection.client("lambda").invoke(FunctionName=self._output("Courier"), Payload=payload)
         if "FunctionError" in reply:
             fault = json.loads(reply["Payload"].read())
             if fault.get("errorType") == "ValidationError":

@@ -42,8 +42,9 @@ def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock =
         sealed = read_record(stores.runs, key, SealedRound)
     except ObjectNotFound:
         sealed = _close_and_write_seal(stores, run, request, clock())
-    # Tiles need no larger quota than the run's clients, or than a new account has.
-    at_once = min(max(run.input.max_concurrency, limits.DEFAULT_MAX_CONCURRENCY), limits.INLINE_MAP_CONCURRENCY)
+    # Tiles need no larger quota than the run's clients, or than a new account can spare.
+    in_new_account = limits.DEFAULT_MAX_CONCURRENCY - limits.SPARE_EXECUTIONS
+    at_once = min(max(run.input.max_concurrency, in_new_account), limits.INLINE_MAP_CONCURRENCY)
     tiles = tuple(tile.index for tile in sealed.tiles)
     return SealedReply(run_id=sealed.run_id, round=sealed.round, tiles=tiles, max_concurrency=at_once)
 

@@ -56,6 +56,8 @@ class RoundStores:
     architecture: Architecture = "x86_64"
     #: The memory of the deployed functions, if the step checks or records it. A simulation has no limit.
     memory: FunctionMemory | None = None
+    #: Reads the account's quota of concurrent executions, if the step may do that.
+    concurrency_quota: Callable[[], int | None] = lambda: None
     #: The sizes and checksums of programs' files, which never change, by their keys.
     program_files: dict[str, StoredFile] = field(default_factory=dict)
     #: The most recently read data index, by its key.

@@ -2,6 +2,7 @@
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry, Manifest, ProgramPointer, RunInput, TaskSpec
+from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.errors import DataInvalid, DataNotFound, TaskNotBuilt
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
 from edgetrain.server.validation.data_and_program import check_belong, difference
@@ -15,6 +16,11 @@ def read_index(data: ObjectStore, task: str) -> DataIndex:
         DataNotFound: none were imported.
     """
     index = find_index(data, task)
+    if index is None and task == SAMPLE_TASK:
+        raise DataNotFound(
+            f"DataBucket has no data for task {task!r}: run `edgetrain setup`, on AWS `edgetrain setup --cloud aws`, which imports them; "
+            f"or import some with `edgetrain data import --task {task}`"
+        )
     if index is None:
         raise DataNotFound(
             f"DataBucket has no data for task {task!r}: import some first with `edgetrain data import --task {task}`"

@@ -1,6 +1,7 @@
 """Read what a new run is checked against (`edgetrain.server.validation.run`)."""
 
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -61,6 +62,8 @@ class RunStores(Protocol):
     def devices(self) -> DeviceStore | None: ...
     @property
     def keeper(self) -> MaskKeeper | None: ...
+    @property
+    def concurrency_quota(self) -> Callable[[], int | None]: ...
 
 
 def site_store(stores: RunStores) -> SiteStore:
@@ -97,6 +100,9 @@ class StoredContext:
     @property
     def has_keeper(self) -> bool:
         return self.stores.keeper is not None
+
+    def concurrency_quota(self) -> int | None:
+        return self.stores.concurrency_quota()
 
     def index(self, run_input: RunInput) -> DataIndex:
         """Return the task's current data. Only functions need some, but any run uses their test set if there are some."""

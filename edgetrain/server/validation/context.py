@@ -35,6 +35,10 @@ class RunContext(Protocol):
         """Return whether a mask keeper is deployed."""
         ...
 
+    def concurrency_quota(self) -> int | None:
+        """Return the account's quota of concurrent Lambda executions, or None if it is unknown."""
+        ...
+
     def index(self, run_input: RunInput) -> DataIndex:
         """Return the task's current data. Raises `DataNotFound` if the run needs data that have not been imported."""
         ...

@@ -23,7 +23,12 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         InvalidRunInput: the input differs and would be invalid for a new run too, or it asks for too many rounds.
         RunInputDiffers: the input is valid, but differs from the stored one.
     """
-    original, wanted = record.input, record.fill_defaults(parse_input(given, stored=True))
+    original = record.input
+    wanted = parse_input(given, stored=True)
+    if "max_concurrency" not in wanted.model_fields_set and original.max_concurrency < wanted.max_concurrency:
+        # The account's quota may have lowered the default when the run started.
+        wanted = parse_input({**given, "max_concurrency": original.max_concurrency}, stored=True)
+    wanted = record.fill_defaults(wanted)
     inherited: dict[str, Any] = {
         name: default
         for name, default in EARLIER_DEFAULTS.items()

@@ -25,6 +25,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.records import MeasuredAs
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput, ModelNotFound
+from edgetrain.federated.batches import choose_concurrency
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.privacy.example_origins import collect_earlier_uses
 from edgetrain.federated.privacy.origins import PUBLIC_TEST, determine_origins, has_public_test
@@ -93,7 +94,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         ModelNotFound: the version `base_version` does not exist.
         PrivacyBudgetSpent: the budgets of its sites have no room for it.
     """
-    wanted = context.resolve_base_version(parse_input(given))
+    wanted = context.resolve_base_version(_parse_within_quota(context, given))
     index = context.index(wanted)
     sites = _check_sites(context, wanted)
     program, spec = context.program(index)
@@ -170,6 +171,19 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         site_needs=needs,
         masks_note=masks_note,
     )
+
+
+def _parse_within_quota(context: RunContext, given: Any) -> RunInput:
+    """Parse a run's input. Without `max_concurrency`, it gets as many functions as leave room for the API and the ticks."""
+    wanted = parse_input(given)
+    if "max_concurrency" in wanted.model_fields_set:
+        return wanted
+    functions = choose_concurrency(context.concurrency_quota())
+    if functions == wanted.max_concurrency:
+        return wanted
+    return parse_input(
+        {**given, "max_concurrency": functions}
+    )  # parsed again, because the default deadline depends on it
 
 
 def _check_functions(

@@ -322,7 +322,12 @@ class OtherRunOptions(TypedDict, total=False):
         ),
     ]
     max_concurrency: Annotated[
-        int | None, Option(ROUNDS, "Maximum number of Lambda functions that train at the same time.", "10")
+        int | None,
+        Option(
+            ROUNDS,
+            "Maximum number of Lambda functions that train at the same time; by default 7 in a new account.",
+            "10",
+        ),
     ]
     max_abs_delta: Annotated[
         float | None,

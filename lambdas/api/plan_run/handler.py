@@ -2,7 +2,6 @@
 
 from functools import partial
 
-from edgetrain.deployment.handlers.lambda_runtime import PROMPT, client
 from edgetrain.deployment.handlers.route_entry import serve_routes
 from edgetrain.deployment.handlers.state_entry import describe_executions, round_stores
 from edgetrain.deployment.handlers.stores import Stores
@@ -10,7 +9,6 @@ from edgetrain.server.api.runs.plan_options import get_plan_options
 from edgetrain.server.api.runs.plan_run import plan_run
 from edgetrain.server.reports.planning import Platform, estimate
 from edgetrain.server.state.fleet.reachable import lack_of_devices
-from edgetrain.server.state.quotas import concurrency_quota
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.version_interfaces import find_live_change
 
@@ -21,7 +19,7 @@ PLATFORM = Platform(
     memory=STORES.memory,
     is_local=False,
     reads_examples=False,
-    concurrency_quota=partial(concurrency_quota, client("lambda", PROMPT)),
+    concurrency_quota=STORES.concurrency_quota,
 )
 handler = serve_routes(
     PlanRun=partial(

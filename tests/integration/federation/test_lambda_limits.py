@@ -1,10 +1,15 @@
 """Runs in a new account, which has ten concurrent executions, and with functions that were idle in a VPC."""
 
+import json
 from collections.abc import Iterator
 
 import pytest
 
+from edgetrain import keys
 from edgetrain.cli.doctor.account import Wanted, of_the_account
+from edgetrain.cli.failures import explained
+from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.sdk.cloud.ticks import invoke_tick
 from localcloud.inactive_functions import TAG
 from tests.helpers.cloud.player import Player
 from tests.helpers.cloud.session import deployed_cloud
@@ -43,6 +48,21 @@ def test_the_defaults_work_in_a_new_account(player: Player) -> None:
     assert (concurrency.level, concurrency.found.partition(";")[0]) == ("ok", "10 of 10 unreserved")
     assert player.play(run_id="defaults").status == "SUCCEEDED"
     assert [(len(one.updates), one.refused) for one in player.document("defaults").rounds] == [(10, ())] * 10
+    assert len(json.loads(player.federation.runs.get(keys.batches("defaults", 1)))) == 7
+    assert player.play(run_id="defaults", rounds=11).status == "SUCCEEDED", "the same input continues the run"
+
+
+def test_a_throttled_tick_is_left_to_its_rule(player: Player) -> None:
+    connection = player.cloud.connection
+    functions, name = connection.client("lambda"), read_outputs(connection)["RunSchedulesFunction"]
+    functions.put_function_concurrency(FunctionName=name, ReservedConcurrentExecutions=0)
+    try:
+        with pytest.raises(functions.exceptions.TooManyRequestsException) as raw:
+            functions.invoke(FunctionName=name)
+        invoke_tick(connection, "RunSchedules")
+    finally:
+        functions.delete_function_concurrency(FunctionName=name)
+    assert str(explained(raw.value)).startswith("all concurrent Lambda executions of the account are in use")
 
 
 def test_throttled_clients_train_when_there_is_room(player: Player) -> None:

@@ -40,6 +40,8 @@ def of_the_federation(statement: Statement) -> bool:
         and not any(
             name in statement.text for name in (row_keys.DYNAMO_SITES, row_keys.dynamo_site_work("*"), WAKE_PREFIX)
         )
+        # Without it, a run takes all executions of a new account (tests/integration/federation/test_lambda_limits.py).
+        and "lambda:GetAccountSettings" not in statement.actions
         # Only runs without rounds need these.
         and not (
             "EvaluateModel" in statement.role

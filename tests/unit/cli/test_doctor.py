@@ -68,7 +68,8 @@ def fake_account(**changes: Any) -> Any:
             "list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 10.0}, NUMBER, TRAINING]},
             "list_aws_default_service_quotas": {"Quotas": []},
         },
-        "cloudformation": {"describe_stacks": stack},
+        "cloudformation": {"describe_stacks": stack, "describe_stack_events": {"StackEvents": []}},
+        "cloudfront": {"list_distributions": {}},
         "sagemaker": {"list_endpoints": {"Endpoints": []}},
     }
     for name, answer in changes.items():
@@ -201,8 +202,60 @@ def test_the_defaults_fit_a_new_account() -> None:
     result = found(fake_account(lambda__get_account_settings={"AccountLimit": limit}))["lambda concurrency"]
     assert (result.level, result.found) == (
         "ok",
-        "10 of 10 unreserved; a run with max_concurrency 10 needs 10, so the API may be busy while its clients train",
+        "10 of 10 unreserved; a run with max_concurrency 7 needs 7",
     )
+    result = found(fake_account(lambda__get_account_settings={"AccountLimit": limit}), max_concurrency=10)
+    assert result["lambda concurrency"].found.endswith("needs 10, so the API may be busy while its clients train")
+
+
+def test_only_the_quotas_of_what_is_deployed_count() -> None:
+    none = fake_account(servicequotas__list_service_quotas={"Quotas": [{"QuotaName": SERVERLESS, "Value": 0.0}]})
+    assert "needs 5 (1 x 5)" in found(none, endpoints=0)["serverless concurrency"].found
+    result = found(none, are_own_serverless=False, is_shared_serverless=False, training_instance=None)
+    assert {finding.level for finding in result.values()} == {"ok"}
+
+
+def test_an_organisation_that_forbids_cloudfront() -> None:
+    denied = fake_account(
+        cloudfront__list_distributions=refused("AccessDenied", "an explicit deny in a service control policy")
+    )
+    finding = found(denied)["cloudfront"]
+    assert finding.level == "fail"
+    assert "-c cloudfront=no" in finding.do
+    assert "cloudfront" not in found(denied, cloudfront=False)
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason", "remedy"),
+    [
+        (
+            "CloudFront::Distribution",
+            "Your account must be verified before you can add new CloudFront resources.",
+            "cloudfront=no",
+        ),
+        ("SageMaker::Endpoint", "Error Code: ResourceLimitExceeded", "endpoints=no"),
+        ("Lambda::Function", "Rate exceeded", "throttled"),
+        ("IAM::Role", "AccessDenied", "correct that"),
+    ],
+)
+def test_a_failed_stack_has_the_first_cause_of_its_last_deployment(kind: str, reason: str, remedy: str) -> None:
+    fields = ("LogicalResourceId", "ResourceType", "ResourceStatus", "ResourceStatusReason")
+    newest_first = [
+        ("Later", "AWS::S3::Bucket", "DELETE_FAILED", "not empty"),
+        ("First", f"AWS::{kind}", "CREATE_FAILED", reason),
+        ("Other", "AWS::S3::Bucket", "CREATE_FAILED", "Resource creation cancelled"),
+        (STACKS[-1], "AWS::CloudFormation::Stack", "UPDATE_IN_PROGRESS", "User Initiated"),
+        ("Earlier", "AWS::S3::Bucket", "UPDATE_FAILED", "of the deployment before"),
+    ]
+    connection = fake_account(
+        cloudformation__describe_stacks={"Stacks": [{"StackName": "Any", "StackStatus": "UPDATE_ROLLBACK_COMPLETE"}]},
+        cloudformation__describe_stack_events={
+            "StackEvents": [dict(zip(fields, one, strict=True)) for one in newest_first]
+        },
+    )
+    finding = found(connection)["stacks"]
+    assert finding.found.endswith(f"because of AWS::{kind}: {reason}")
+    assert remedy in finding.do
 
 
 def test_a_region_with_sagemaker_and_without_serverless_endpoints() -> None:
@@ -488,11 +541,11 @@ def test_services_are_known_to_boto3() -> None:
 @pytest.mark.slow
 def test_it_checks_the_defaults_of_a_deployment() -> None:
     """The command line does not import the stacks, so their defaults are compared here."""
+    from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS
     from stacks.central_settings import DEFAULT_INSTANCE
-    from stacks.serving import DEFAULT_TASKS
 
     wanted = account.Wanted()
-    assert (wanted.serverless_concurrency, wanted.endpoints) == (None, len(DEFAULT_TASKS.split(",")))
+    assert (wanted.serverless_concurrency, wanted.endpoints) == (None, len(DEFAULT_TASKS))
     assert wanted.training_instance == DEFAULT_INSTANCE
 
 

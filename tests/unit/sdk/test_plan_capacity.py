@@ -54,7 +54,7 @@ def advised(pattern: str, found: PlanDocument) -> int:
 @pytest.mark.slow
 def test_a_thousand_clients_of_ten_seconds_need_no_setting_in_a_new_account(planned: Planner) -> None:
     found = planned(10, quota=10)
-    assert (found.warnings, found.round_timeout_seconds) == ((), 2_400)
+    assert (found.warnings, found.round_timeout_seconds) == ((), 3_000)
     assert found.round_timeout_seconds > found.seconds_per_round > 1_000
     assert found.concurrency_quota == 10
 
