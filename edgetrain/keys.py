@@ -179,6 +179,10 @@ def job_archive(task: str, program_id: str, task_sha256: str | None) -> str:
     return f"{TASKS_PREFIX}{task}/{program_id}/{task_sha256 or 'task'}.tar.gz"
 
 
+def programs_prefix(task: str) -> str:
+    return f"{PROGRAMS_PREFIX}{task}/"
+
+
 def program_prefix(task: str, program_id: str) -> str:
     return f"{PROGRAMS_PREFIX}{task}/{program_id}/"
 

@@ -3,8 +3,9 @@
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError
 
@@ -29,14 +30,20 @@ DESCRIPTION = re.compile(r"^Edgetrain: [a-z ]+ (?P<state>[A-Z]\w*)$")
 ROUTINE = re.compile(r"(START|END|REPORT) RequestId: (?!.*Status:)", re.DOTALL)
 
 
-def log_groups(connection: Connection) -> dict[str, str]:
-    """Return state -> log group of its function, in alphabetical order.
+@dataclass(frozen=True, kw_only=True)
+class DeployedFunction:
+    """One of our Lambda functions. `name` is that of its state or route, which `edgetrain logs` takes."""
 
-    Raises:
-        NotDeployed: the application is not deployed.
-    """
-    cloudformation, functions = connection.client("cloudformation"), connection.client("lambda")
-    groups: dict[str, str] = {}
+    name: str
+    physical_name: str
+    log_group: str
+    #: In ISO 8601.
+    changed_at: str
+
+
+def list_resources(connection: Connection, kind: str) -> Iterator[tuple[str, str]]:
+    """Yield the stack and the physical id of each existing resource of a type, such as `AWS::Lambda::Function`."""
+    cloudformation = connection.client("cloudformation")
     for stack in (*stack_names(), prefix_of() + MASK_KEEPER) if connection.stack is None else (connection.stack,):
         try:
             pages = list(cloudformation.get_paginator("list_stack_resources").paginate(StackName=stack))
@@ -45,14 +52,36 @@ def log_groups(connection: Connection) -> dict[str, str]:
                 raise
             continue
         for resource in (summary for page in pages for summary in page["StackResourceSummaries"]):
-            exists = resource["ResourceStatus"].startswith(EXISTING)
-            if resource["ResourceType"] != "AWS::Lambda::Function" or not exists:
-                continue
-            settings = functions.get_function_configuration(FunctionName=resource["PhysicalResourceId"])
-            if (named := DESCRIPTION.match(settings.get("Description", ""))) is not None:
-                default = f"/aws/lambda/{settings['FunctionName']}"
-                prefix = "Central" if named["state"] in TICKS and stack.endswith("Central") else ""  # Edge has it, too
-                groups[prefix + named["state"]] = settings.get("LoggingConfig", {}).get("LogGroup", default)
+            if resource["ResourceType"] == kind and resource["ResourceStatus"].startswith(EXISTING):
+                yield stack, resource["PhysicalResourceId"]
+
+
+def find_function(functions: Any, stack: str, name_or_arn: str) -> DeployedFunction | None:
+    """Describe a function of a stack, or return None if it is not one of ours. `functions` is a client of Lambda."""
+    settings = functions.get_function_configuration(FunctionName=name_or_arn)
+    named = DESCRIPTION.match(settings.get("Description", ""))
+    if named is None:
+        return None
+    prefix = "Central" if named["state"] in TICKS and stack.endswith("Central") else ""  # Edge has it, too
+    return DeployedFunction(
+        name=prefix + named["state"],
+        physical_name=settings["FunctionName"],
+        log_group=settings.get("LoggingConfig", {}).get("LogGroup", f"/aws/lambda/{settings['FunctionName']}"),
+        changed_at=settings["LastModified"],
+    )
+
+
+def log_groups(connection: Connection) -> dict[str, str]:
+    """Return state -> log group of its function, in alphabetical order.
+
+    Raises:
+        NotDeployed: the application is not deployed.
+    """
+    functions = connection.client("lambda")
+    groups = {}
+    for stack, name in list_resources(connection, "AWS::Lambda::Function"):
+        if (function := find_function(functions, stack, name)) is not None:
+            groups[function.name] = function.log_group
     if not groups:
         raise NotDeployed(
             f"the application is not deployed in {connection.place()}: deploy it with `edgetrain up` or, on AWS, "

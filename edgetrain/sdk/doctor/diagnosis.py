@@ -98,7 +98,7 @@ class Diagnosis:
             time.sleep(poll_interval(self._connection.is_local))
 
 
-def find_error(messages: Iterable[str], route: str) -> str | None:
+def find_error(messages: Iterable[str], route: str = "") -> str | None:
     """Return the error in a function's log with which it has answered a route such as `GET /runs`; or else its first crash."""
     causes: dict[str | None, str] = {}
     crash = None

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
+from datetime import UTC, datetime
 from functools import partial
 from typing import Final
 
@@ -16,9 +17,11 @@ from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import SignInFailed, SignInUnavailable, UserNotFound
 from edgetrain.sdk.cloud.clouds import poll_interval
 from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import Outputs, read_stacks
 from edgetrain.sdk.cloud.web_site import API_URL, CONFIG, INDEX
 from edgetrain.sdk.detection.api_client import http_send
+from edgetrain.sdk.doctor import trial_round
 from edgetrain.sdk.doctor.calls import Caller
 from edgetrain.sdk.doctor.checks import ConsoleChecks, DeviceChecks, list_reading_routes, make_image
 from edgetrain.sdk.doctor.diagnosis import FAILURES, Diagnosis
@@ -26,6 +29,7 @@ from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 from edgetrain.sdk.doctor.lease import Lease, acquire, keep_renewing, release
 from edgetrain.sdk.doctor.leftovers import delete_leftovers
 from edgetrain.sdk.doctor.redaction import redact
+from edgetrain.sdk.doctor.ticks import check_ticks
 from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
@@ -40,7 +44,7 @@ AT_ONCE: Final = 6
 #: No request is retried later than this after the first one.
 PATIENCE_SECONDS: Final = 90
 #: The commands in remedies that would use the embedded cloud by default.
-CLOUD_COMMAND: Final = re.compile(r"edgetrain\s(?:setup|status|logs \w+)")
+CLOUD_COMMAND: Final = re.compile(r"edgetrain\s(?:setup|status|logs(?: \w+)?)")
 HEALTHY_STACK: Final = ("CREATE_COMPLETE", "UPDATE_COMPLETE", "IMPORT_COMPLETE")
 
 
@@ -88,21 +92,39 @@ class _Examination:
             else:
                 self._report(ok("stacks", f"{len(stacks)} deployed"))
             if outputs.api_url is None:
-                self._report(warn("API", "not deployed, so nothing else was checked", f"add it with `{deploy}`"))
-                return
-            with self._report_errors("web app"):
-                self._report(self._check_web_app(outputs))
-            sign_in = connect_sign_in(self._connection)
-            with self._hold_lease(sign_in, outputs) as pool, self._report_errors("sign-in"):
-                self._deadline = time.monotonic() + PATIENCE_SECONDS
-                token = pool.submit(self._fetch_token, sign_in).result()
-                self._report(ok("sign-in", "a temporary machine user gets a token"))
-                self._check_api(pool, Caller(sign_in.web_url + API_URL, self._send, self._pause, token), outputs)
+                self._report(warn("API", "not deployed, so it was not checked", f"add it with `{deploy}`"))
+            self._check_parts(outputs)
+
+    def _check_parts(self, outputs: Outputs) -> None:
+        """Check the web app and the API if they are deployed, then a round, and then the ticks."""
+        federation = connect(self._connection)
+        with self._hold_lease(federation) as pool:
+            if outputs.api_url is not None:
+                with self._report_errors("web app"):
+                    self._report(self._check_web_app(outputs))
+                with self._report_errors("sign-in"):
+                    self._check_api(pool, self._sign_in(pool, outputs), outputs)
+            with self._report_errors(trial_round.TOPIC):
+                self._report(trial_round.check_round(federation, self._name))
+            with self._report_errors("ticks"):
+                for finding in check_ticks(self._connection, datetime.now(UTC)):
+                    self._report(finding)
+
+    def _sign_in(self, pool: ThreadPoolExecutor, outputs: Outputs) -> Caller:
+        """Return a caller with a new machine user's token. It goes through CloudFront, as the web app does, if that is deployed."""
+        sign_in = connect_sign_in(self._connection)
+        self._deadline = time.monotonic() + PATIENCE_SECONDS
+        token = pool.submit(self._fetch_token, sign_in).result()
+        self._report(ok("sign-in", "a temporary machine user gets a token"))
+        url = outputs.require("api_url") if outputs.distribution_id is None else sign_in.web_url + API_URL
+        return Caller(url, self._send, self._pause, token)
 
     def _check_web_app(self, outputs: Outputs) -> Finding:
         setup = "run `edgetrain setup`"
         if S3ObjectStore(self._connection.client("s3"), outputs.require("web_bucket")).find(INDEX) is None:
             return warn("web app", "not published", setup)
+        if outputs.distribution_id is None:
+            return ok("web app", "published without CloudFront")
         for path in ("/", f"/{CONFIG}"):
             if (status := self._send("GET", outputs.require("web_url") + path, {}, None).status) != 200:
                 return fail("web app", f"{path} answers {status}", f"{setup}, and check the distribution in CloudFront")
@@ -146,11 +168,10 @@ class _Examination:
             self._report(warn("detection", "not checked: the API lists no live detector", remedy))
 
     @contextmanager
-    def _hold_lease(self, sign_in: SignIn, outputs: Outputs) -> Iterator[ThreadPoolExecutor]:
+    def _hold_lease(self, federation: Federation) -> Iterator[ThreadPoolExecutor]:
         """Hold the lease, and yield the threads for requests. Ctrl-C does not reach them, so no function writes after the clean-up."""
-        rows = TableRows(self._connection.client("dynamodb"), outputs.ledger_table)
-        data = S3ObjectStore(self._connection.client("s3"), outputs.data_bucket)
-        delete = partial(delete_leftovers, sign_in, rows, data)
+        rows = TableRows(self._connection.client("dynamodb"), federation.outputs.ledger_table)
+        delete = partial(delete_leftovers, self._connection, federation)
         device = fingerprint(self._key.public_key()).hex()[:ID_DIGITS]
         lease = Lease(name=self._name, device=device, image_bytes=len(self._image))
         acquire(rows, lease, delete, self._say)

@@ -21,7 +21,7 @@ SILENT_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS
 
 
 class Lease(Contract):
-    """A running check. Its machine user, its device, its image and the task that it polls for all have its `name`."""
+    """A running check. Its machine user, its device, its image, its task and its run all have its `name`."""
 
     name: str = Field(pattern="^doctor-[a-z]{12}$")
     device: Identifier

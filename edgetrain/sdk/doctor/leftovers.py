@@ -6,20 +6,29 @@ from contextlib import ExitStack
 from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.contracts import EnrolmentRow, Poller
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.doctor.lease import Lease
+from edgetrain.sdk.doctor.trial_round import delete_round
 from edgetrain.sdk.users import accounts
-from edgetrain.sdk.users.sign_in import SignIn
+from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.storage.rows import TableRows
 from edgetrain.storage.s3 import S3ObjectStore
 
 
 def delete_leftovers(
-    sign_in: SignIn, rows: TableRows, data: S3ObjectStore, lease: Lease, images: Sequence[str] | None = None
+    connection: Connection, federation: Federation, lease: Lease, images: Sequence[str] | None = None
 ) -> None:
-    """Delete a check's machine user, device and images, each even if another fails. Without their keys, `images` are searched for."""
+    """Delete a check's user, device, images and round, each even if another fails. Without their keys, `images` are searched for."""
+    outputs = federation.outputs
+    rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
     with ExitStack() as steps:
-        steps.callback(_delete_images, data, lease, images)
+        steps.callback(delete_round, federation, rows, lease.name)
+        if outputs.api_url is None:
+            return
+        steps.callback(_delete_images, S3ObjectStore(connection.client("s3"), outputs.data_bucket), lease, images)
         steps.callback(_delete_device, rows, lease)
+        sign_in = connect_sign_in(connection)
         if sign_in.find_machine(lease.name) is not None:
             accounts.remove(sign_in, lease.name)
 

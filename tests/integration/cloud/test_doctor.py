@@ -14,7 +14,9 @@ import pytest
 from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
+from edgetrain.errors import TransientError
 from edgetrain.sdk.cloud.logs import DESCRIPTION
+from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.doctor import examination, lease
 from edgetrain.sdk.doctor.checks import list_reading_routes
@@ -56,7 +58,10 @@ def deployment(cloud: Cloud) -> Deployment:
 
 
 def problems(document) -> dict[str, str]:
-    return {finding.what: finding.level for finding in document.findings if finding.level != "ok"}
+    """Return the findings that are not ok, after checking those of the ticks, which this cloud has paused."""
+    paused = [finding for finding in document.findings if finding.found == "its rule is disabled"]
+    assert {finding.what for finding in paused} == {"tick WatchFleet", "tick RunSchedules", "tick CentralRunSchedules"}
+    return {one.what: one.level for one in document.findings if one.level != "ok" and one not in paused}
 
 
 def read_everything(cloud: Cloud) -> dict:
@@ -113,6 +118,7 @@ def test_an_empty_deployment_works_and_only_its_record_of_changes_grows(new):
         document = deployment(new).doctor()
     assert (document.healthy, problems(document)) == (True, {"web app": "warn", "detection": "warn"}), document
     assert {ROUTES[name].key for name in list_reading_routes()} < {finding.what for finding in document.findings}
+    assert "round" in {finding.what for finding in document.findings}
     recorded = sorted(change.action for change in deployment(new).users.changes().changes)
     assert recorded == ["DownloadModel", "EnrolDevice", "InviteDevice", "RevokeDevice"]
 
@@ -144,7 +150,9 @@ def test_ctrl_c_leaves_nothing(used):
 
 def test_the_next_check_cleans_up_after_a_kill(used, monkeypatch):
     monkeypatch.setattr(lease, "SILENT_SECONDS", 1)
-    script = "import edgetrain, os; edgetrain.connect().doctor(lambda one: one.what == 'detection' and os.kill(os.getpid(), 9))"
+    script = (
+        "import edgetrain, os; edgetrain.connect().doctor(lambda one: one.what == 'round' and os.kill(os.getpid(), 9))"
+    )
     with leaving_nothing(used) as before:
         killed = subprocess.run([sys.executable, "-c", script], env=os.environ | used.connection.environment())
         assert killed.returncode == -signal.SIGKILL
@@ -157,11 +165,17 @@ def test_crashes_and_throttling_are_named(used, monkeypatch):
     monkeypatch.setattr("edgetrain.sdk.doctor.diagnosis.LOG_SECONDS", 2)
     broken = {
         "ListTasks": "import lost\n",
+        "AggregateTile": "import averages\n",
+        "WatchFleet": "import watches\n",
         "AuthoriseDevice": f"raise OSError('no bucket-{used.connection.account}')\n",
     }
     with leaving_nothing(used), prepended(used, broken), throttled_function(DeployedApi(used), "ListRuns"):
+        with pytest.raises(TransientError):
+            invoke_tick(used.connection, "WatchFleet")
         failed = {finding.what: finding for finding in deployment(used).doctor().findings if finding.level == "fail"}
-    assert failed.keys() == {"GET /tasks", "GET /runs", "device, polls"}
+    assert failed.keys() == {"GET /tasks", "GET /runs", "device, polls", "round", "tick WatchFleet"}
+    assert "No module named 'averages'" in failed["round"].found
+    assert "No module named 'watches'" in failed["tick WatchFleet"].found
     assert "No module named 'lost'" in failed["GET /tasks"].found
     assert "AuthoriseDevice: OSError: no bucket-<account>" in failed["device, polls"].found
     assert "throttled" in failed["GET /runs"].do, failed["GET /runs"]

@@ -123,4 +123,6 @@ def test_the_doctor_finds_no_fault(cloud, record_property):
     findings = json.loads(edgetrain(cloud, "doctor", "--deployed", "--json"))["findings"]
     record_property("measured", f"{len(findings)} checks in {time.monotonic() - started:.0f} s")
     unchecked = [] if cloud.federation.outputs.shared_endpoint else ["prediction and detection"]
-    assert [finding["what"] for finding in findings if finding["level"] != "ok"] == unchecked
+    if cloud.connection.is_local:  # the tests have paused them
+        unchecked += ["tick CentralRunSchedules", "tick RunSchedules", "tick WatchFleet"]
+    assert sorted(finding["what"] for finding in findings if finding["level"] != "ok") == unchecked

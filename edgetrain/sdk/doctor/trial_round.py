@@ -1,0 +1,100 @@
+"""Train one small round on a temporary task, and delete all that it has stored. The task and the run have the check's name."""
+
+import json
+import time
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.common import row_keys
+from edgetrain.common.installation import install_command
+from edgetrain.contracts import Manifest
+from edgetrain.datasets.owners import format_client_id
+from edgetrain.errors import ExtraMissing
+from edgetrain.sdk.cloud.clouds import poll_interval
+from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.sdk.data.task_data import import_data
+from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
+from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.storage.base import read_record
+from edgetrain.storage.executions import Execution
+from edgetrain.storage.rows import TableRows
+from edgetrain.tasks.builtin.digits import Digits
+from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.compiler.built_programs import program_id_of
+from edgetrain.tasks.partition import Split
+
+TOPIC: Final = "round"
+CLIENTS: Final = 2
+#: A round that trains reaches more than 0.9, and an untrained model about 0.1.
+MIN_ACCURACY: Final = 0.5
+#: For the clients, and for the whole run with its cold starts.
+ROUND_SECONDS: Final = 120
+RUN_SECONDS: Final = 600
+
+
+def check_round(federation: Federation, name: str) -> Finding:
+    """Import the sample digits as the task `name`, run one round through the state machine, and judge the version that it publishes."""
+    try:
+        _import_digits(federation, name)
+    except (ExtraMissing, ModuleNotFoundError):
+        return warn(TOPIC, "not checked, because its task needs TensorFlow and scikit-learn", install_command())
+    run_input = {
+        "task": name,
+        "run_id": name,
+        "rounds": 1,
+        "min_clients": CLIENTS,
+        "round_timeout_seconds": ROUND_SECONDS,
+    }
+    federation.executions.start(name, json.dumps(run_input))
+    execution = _await_end(federation, name)
+    if execution is None or execution.status == "RUNNING":
+        remedy = "try again when no run is active; `edgetrain doctor --target aws` shows Lambda's quota"
+        return fail(TOPIC, f"it has not ended within {RUN_SECONDS} s", remedy)
+    if execution.status != "SUCCEEDED":
+        remedy = "read `edgetrain logs`, and see docs/runbook.md#a-run-failed"
+        return fail(TOPIC, f"{execution.error or execution.status}: {execution.cause}", remedy)
+    manifest = read_record(federation.models, keys.model_file(name, 1, keys.MANIFEST_FILE), Manifest)
+    accuracy = manifest.metrics["accuracy"]
+    if accuracy < MIN_ACCURACY:
+        found = f"its model has an accuracy of {accuracy:.2f}: expected at least {MIN_ACCURACY}"
+        return fail(TOPIC, found, "report a bug with this output, unless you have changed the functions")
+    return ok(TOPIC, f"{CLIENTS} clients train, and their average has learned the digits")
+
+
+def _import_digits(federation: Federation, name: str) -> None:
+    """Store the data and the program of the sample task under another name. `edgetrain setup` has usually cached the program."""
+    built = load_or_build(Digits())
+    spec = built.spec.model_copy(update={"task": name})
+    files = {**built.files, keys.SPEC_FILE: spec.model_dump_json().encode()}
+    upload_program(federation.models, name, program_id_of(files), files)
+    renamed = type("RenamedDigits", (Digits,), {"name": name})
+    import_data(federation, renamed(), Split(clients=CLIENTS, alpha=100, seed=0))
+
+
+def _await_end(federation: Federation, name: str) -> Execution | None:
+    """Return the execution of this name when it has ended, or after `RUN_SECONDS`; None if there is none."""
+    deadline = time.monotonic() + RUN_SECONDS
+    while True:
+        execution = federation.executions.named(name)
+        if execution is None or execution.status != "RUNNING" or time.monotonic() > deadline:
+            return execution
+        time.sleep(poll_interval(federation.is_local))
+
+
+def delete_round(federation: Federation, rows: TableRows, name: str) -> None:
+    """Delete the task and the run of a check. A running execution is awaited, because a stop would not keep its functions from writing."""
+    execution = _await_end(federation, name)
+    if execution is not None and execution.status == "RUNNING":
+        federation.executions.stop(execution.arn, "the check has ended")
+    rows.delete(row_keys.DYNAMO_RUNS, name)
+    clients = [row_keys.dynamo_client(name, format_client_id(number)) for number in range(CLIENTS)]
+    for partition in (*clients, row_keys.dynamo_round(name, 1), row_keys.dynamo_model(name)):
+        for item in rows.items(partition):
+            rows.delete(partition, item["SK"]["S"])
+    for store, prefix in (
+        (federation.models, keys.models_prefix(name)),
+        (federation.models, keys.programs_prefix(name)),
+        (federation.runs, keys.run_prefix(name)),
+        (federation.data, keys.datasets_prefix(name)),
+    ):
+        store.delete(list(store.versions(prefix)))
