@@ -1,6 +1,7 @@
 """The CDK application: stacks grouped by lifetime, which are passed to one another as objects. Importing this starts the CDK's kernel."""
 
 import os
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -9,7 +10,14 @@ from aws_cdk import App, CfnOutput
 
 from edgetrain import limits
 from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.deployment.naming import NEXT_STEP, PREFIX_VARIABLE, SITE_STACK, checked_prefix, prefix_of
+from edgetrain.deployment.naming import (
+    DEPLOYING_VARIABLE,
+    NEXT_STEP,
+    PREFIX_VARIABLE,
+    SITE_STACK,
+    checked_prefix,
+    prefix_of,
+)
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import TARGET_VARIABLE, Target, make_target
 from edgetrain.errors import UsageError
@@ -26,6 +34,7 @@ from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
 from stacks.observability import ObservabilitySettings, ObservabilityStack
 from stacks.packaging.serving import ServingArtifacts, build_serving
 from stacks.project import PROJECT
+from stacks.recorded_settings import record_settings
 from stacks.serving import Serving, read_serving_settings
 from stacks.settings import check_settings, read_integer_setting, read_memory_setting, read_project_context
 from stacks.site import SiteStack, read_site_policy
@@ -45,7 +54,7 @@ def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None
 def read_target(app: App) -> Target:
     """Return the target in the context (`-c target=aws|host`, `-c architecture=x86_64|arm64`); the default is `aws` on x86_64."""
     name = app.node.try_get_context("target") or os.environ.get(TARGET_VARIABLE) or "aws"
-    return make_target(name, app.node.try_get_context("architecture"))
+    return make_target(name, app.node.try_get_context("architecture") or None)
 
 
 def wants_customer_managed_key(app: App) -> bool:
@@ -126,6 +135,7 @@ def add_stacks(
     storage_stack = StorageStack(
         app, f"{prefix}EdgetrainStorage", own_key=settings.own_key, recovery_days=settings.recovery_days
     )
+    record_settings(storage_stack)
     storage = storage_stack.storage
     identity = IdentityStack(
         app,
@@ -211,3 +221,18 @@ def synthesise() -> None:
         artifacts = build_serving(settings.serving.tasks)
         add_stacks(app, settings, archives=build_layers(settings.target, PROJECT), artifacts=artifacts)
     check_assembly(Path(app.synth().directory))
+    if policy is None:
+        _advise_on_stacks(app, settings.prefix)
+
+
+def _advise_on_stacks(app: App, prefix: str) -> None:
+    """Say which stack to name, above the CDK's refusal of a bare `cdk deploy`. An application is not told whether one was named."""
+    may_deploy = bool(
+        app.node.try_get_context("aws:cdk:bundling-stacks")
+    )  # not for `cdk list`, `bootstrap` and `destroy`
+    if may_deploy and DEPLOYING_VARIABLE not in os.environ:
+        sys.stderr.write(
+            f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. `--all` adds an "
+            "image of 1.7 GB for central training, and alarms that cost money. `edgetrain deploy` does all steps, and keeps the last "
+            "settings.\n"
+        )

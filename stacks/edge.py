@@ -164,9 +164,10 @@ class EdgeStack(Stack):
                 "WebClientId": client.client_id,
                 "WebUrl": site.url,
                 "WebBucket": site.bucket.bucket_name,
-                "DistributionId": site.distribution.distribution_id,
             }
         )
+        if site.distribution is not None:
+            self._add_outputs({"DistributionId": site.distribution.distribution_id})
 
     def _add_outputs(self, values: Mapping[str, str]) -> None:
         """Add a CloudFormation output for each value, with exactly its name as the logical id."""

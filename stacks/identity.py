@@ -130,7 +130,7 @@ def make_default_domain_prefix() -> str:
 def read_domain_prefix(node: Node) -> str | None:
     """Return the prefix that `-c sign_in_domain=PREFIX` chooses, or None."""
     chosen = node.try_get_context(DOMAIN_SETTING)
-    return None if chosen is None else validate_domain_prefix(str(chosen))
+    return None if chosen in (None, "") else validate_domain_prefix(str(chosen))
 
 
 def requires_second_factor(node: Node) -> bool:

@@ -5,6 +5,7 @@
 -c shared_instance_type=...       the same for the shared endpoint
 -c serverless_memory=3072         MB
 -c serverless_concurrency=3       concurrent requests to each endpoint
+-c endpoints=shared               only the shared one, unless `serve` names tasks
 -c endpoints=no                   none at all, for an account without their quota
 -c image_uri=...                  a ready image, so that none is built (does not need Docker)
 
@@ -18,15 +19,13 @@ from typing import Any, Final
 from aws_cdk import App
 
 from edgetrain import limits
-from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.deployment.constructs.container_image import IMAGE_URI
 from edgetrain.deployment.constructs.served_endpoint import DEFAULT_MEMORY_MB, Capacity
+from edgetrain.deployment.endpoint_settings import divide_concurrency, list_served_tasks
 from edgetrain.errors import UsageError
 from edgetrain.ids import ID_PATTERN
 from stacks.settings import read_matching_setting
 
-#: The first has a model from the beginning; the other's endpoint waits until a model is trained.
-DEFAULT_TASKS: Final = f"{PRETRAINED_TASK},detection"
 INSTANCE_TYPE: Final = re.compile(r"ml\.[a-z][a-z0-9-]*\.(?:nano|micro|small|medium|large|\d*xlarge)")
 
 
@@ -57,16 +56,19 @@ def read_serving_settings(app: App) -> Serving:
             serverless, instance_type=read_matching_setting(app.node, name, INSTANCE_TYPE, "one like ml.c5.large")
         )
 
-    tasks = _parse_tasks(str(read_setting("serve", DEFAULT_TASKS)))
+    endpoints = read_matching_setting(app.node, "endpoints", re.compile("yes|shared|no"), "yes, shared or no")
+    tasks = _parse_tasks(str(read_setting("serve", "")), endpoints)
+    if not tasks and read_setting("instance_type"):
+        raise UsageError("instance_type is for the tasks of `serve`, and there are none: expected shared_instance_type")
     # Endpoints on instances count, too: while one replaces a serverless endpoint, both exist.
-    share = max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // (len(tasks) + 1), 1)
+    share = divide_concurrency(len(tasks) + 1)
     serverless = Capacity(
         memory_mb=_parse_memory(read_setting("serverless_memory", DEFAULT_MEMORY_MB)),
         max_concurrency=_parse_concurrency("serverless_concurrency", read_setting("serverless_concurrency", share)),
     )
     return Serving(
         tasks=tasks,
-        is_deployed=read_matching_setting(app.node, "endpoints", re.compile("yes|no"), "yes or no") != "no",
+        is_deployed=endpoints != "no",
         own=read_capacity("instance_type"),
         shared=read_capacity("shared_instance_type"),
         image_uri=read_matching_setting(
@@ -75,11 +77,11 @@ def read_serving_settings(app: App) -> Serving:
     )
 
 
-def _parse_tasks(text: str) -> tuple[str, ...]:
-    """Split the setting `serve` at commas into task names, without duplicates. Raise `UsageError` if there is none or one is invalid."""
-    named = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
-    if not named or not all(re.fullmatch(ID_PATTERN, task) for task in named):
-        raise UsageError(f"serve is {text!r}: expected the names of one or more tasks, comma separated")
+def _parse_tasks(serve: str, endpoints: str | None) -> tuple[str, ...]:
+    """Return the tasks with an endpoint of their own. Raise `UsageError` if `serve` is set, and has no name or an invalid one."""
+    named = list_served_tasks(serve, endpoints)
+    if (serve and not named) or not all(re.fullmatch(ID_PATTERN, task) for task in named):
+        raise UsageError(f"serve is {serve!r}: expected the names of one or more tasks, comma separated")
     return named
 
 

@@ -28,6 +28,8 @@ KEYS: Final = frozenset(
             "idle_poll_seconds",
             "sign_in_domain",
             "second_factor",
+            "cloudfront",
+            "web_port",
             "web_domain",
             "web_certificate",
             "web_price_class",
@@ -151,7 +153,7 @@ def check_concurrency(given: Any) -> None:
     Raises:
         UsageError: it is not a number, or less than a run with the default input needs.
     """
-    if given is None:
+    if given in (None, ""):
         return
     if not str(given).isascii() or not str(given).isdigit():
         raise UsageError(f"lambda_concurrency is {given!r}: expected a whole number")

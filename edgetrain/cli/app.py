@@ -12,6 +12,7 @@ from edgetrain.cli.commands import (
     compare,
     data,
     demo,
+    deploy,
     detect,
     device,
     devices,
@@ -78,8 +79,9 @@ CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
         "feedback": (feedback.group, "Review corrected images, and retrain on them."),
     },
     "For the operator: the deployment": {
+        "deploy": (deploy.deploy, "Deploy to AWS or upgrade there, set up, and check."),
         "doctor": (doctor.doctor, "Check this machine, an AWS account or a deployment."),
-        "app": (app_folder.app, "Write the CDK application into a folder, to deploy to AWS."),
+        "app": (app_folder.app, "Write the CDK application into a folder, to change it."),
         "setup": (setup.setup, "Finish a deployment after `cdk deploy`."),
         "status": (status.status, "Show the cloud that commands use, and its stacks."),
         "env": (env.env, "Print shell settings for the embedded cloud."),
@@ -132,10 +134,7 @@ def main(
         bool, typer.Option("--verbose", help="Show a traceback when a command fails. Works at any position.")
     ] = False,
 ) -> None:
-    """Train one model across many devices or data owners, on this machine or on AWS.
-
-    Commands use the embedded cloud unless you choose another one with --cloud.
-    """
+    """Train one model across many devices or data owners. Commands other than `deploy` use the embedded cloud, or that of --cloud."""
     print_help_without_command(context)
 
 

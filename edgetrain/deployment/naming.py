@@ -18,12 +18,16 @@ OUTPUT_PREFIX: Final = "Edgetrain"
 STACK_VARIABLE: Final = "EDGETRAIN_STACK"
 #: The output that names the command which finishes a deployment.
 NEXT_STEP: Final = "NextStep"
+#: Begins the storage stack's outputs that record the settings of the last deployment, each as `NAME=VALUE`.
+SETTING_OUTPUT: Final = "Setting"
+#: Is set while `edgetrain deploy` runs the synthesis, which then gives no advice on the CDK's commands.
+DEPLOYING_VARIABLE: Final = "EDGETRAIN_DEPLOYING"
 #: The stack of a site, and the beginning of the outputs that `edgetrain.cdk.Site` adds to any stack.
 SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
 #: The id of the endpoint for all tasks without their own. An endpoint's id begins its logical ids and outputs: `SharedEndpoint`.
 SHARED_ENDPOINT: Final = "Shared"
 #: The remedy for a deployment without endpoints.
-DEPLOY_ENDPOINTS: Final = "run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`"
+DEPLOY_ENDPOINTS: Final = "run `edgetrain deploy -c endpoints=shared`"
 #: Ids that the endpoints' stack uses otherwise, or that the CDK leaves out of logical ids.
 TAKEN_IDS: Final = (SHARED_ENDPOINT, "Image", "Default", "Resource")
 

@@ -7,6 +7,7 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 from constructs import Construct
 
+from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS
 from stacks.constructs.metrics import PERIOD, MonitoredResources
 
 DEFAULT_TIME_RANGE: Final = Duration.hours(3)
@@ -151,10 +152,9 @@ def _build_drift_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
 def _build_devices_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     """Return the graphs of detection scores, roll-outs, and reports of stalled roll-outs."""
     api = watched.api
+    tasks = tuple(watched.endpoints) or DEFAULT_TASKS
     return _build_row(
-        _build_graph(
-            "Score of an image's best detection, %", [api.get_best_score_metric(task) for task in watched.endpoints]
-        ),
+        _build_graph("Score of an image's best detection, %", [api.get_best_score_metric(task) for task in tasks]),
         _build_graph("Roll-outs to devices", list(api.get_rollout_metrics().values())),
         _build_graph("Reports of a stalled roll-out, %", [api.get_stalled_metric()]),
     )

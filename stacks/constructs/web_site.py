@@ -1,5 +1,6 @@
 """The web site: a private bucket behind CloudFront, with the API below `/api/` of the same host."""
 
+import re
 from dataclasses import dataclass
 from typing import Any, Final, Self
 
@@ -11,8 +12,12 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct, Node
 
 from edgetrain.deployment.constructs.nag import acknowledge
+from edgetrain.deployment.web_headers import CUSTOM_HEADERS, build_content_security_policy, list_bucket_origins
 from edgetrain.errors import UsageError
+from stacks.settings import read_integer_setting, read_matching_setting
 
+#: Where `edgetrain web serve` listens by default, in a deployment without CloudFront.
+LOCAL_PORT: Final = 4580
 #: The page at `/`.
 INDEX: Final = "index.html"
 #: Paths for the API. Its stage has the same name, because the path is passed on unchanged.
@@ -30,10 +35,6 @@ PRICE_CLASSES: Final = {
     "all": cloudfront.PriceClass.PRICE_CLASS_ALL,
 }
 
-#: The site may use the camera, the microphone and the motion sensors, but nothing else of a device.
-PERMISSIONS: Final = (
-    "camera=(self), microphone=(self), accelerometer=(self), gyroscope=(self), geolocation=(), payment=(), usb=()"
-)
 
 NO_ACCESS_LOGS_REASON: Final = (
     "the bucket contains files that `edgetrain web publish` built from public source, and only CloudFront reads it. "
@@ -61,19 +62,21 @@ class WebSettings:
     """Settings of the site in the context.
 
     `-c web_price_class=100|200|all` (default: 100, which covers North America and Europe and is the cheapest);
-    `-c web_domain=NAME -c web_certificate=ARN`, together: the user's own domain, with a certificate in us-east-1.
+    `-c web_domain=NAME -c web_certificate=ARN`, together: the user's own domain, with a certificate in us-east-1;
+    `-c cloudfront=no`, with `-c web_port=N`: the page is served on the operator's machine, at `local_port`.
     """
 
     price_class: cloudfront.PriceClass
     domain: str | None
     certificate: str | None
+    local_port: int | None = None
 
     @classmethod
     def of(cls, node: Node) -> Self:
         """Read the context.
 
         Raises:
-            UsageError: an unknown price class, or a domain without a certificate.
+            UsageError: a value is invalid, a domain has no certificate, or a setting contradicts `cloudfront`.
         """
         price_class = str(node.try_get_context("web_price_class") or "100")
         if price_class not in PRICE_CLASSES:
@@ -81,11 +84,28 @@ class WebSettings:
         domain, certificate = node.try_get_context("web_domain"), node.try_get_context("web_certificate")
         if bool(domain) != bool(certificate):
             raise UsageError("web_domain and web_certificate (an ARN of ACM in us-east-1) belong together: give both")
-        return cls(price_class=PRICE_CLASSES[price_class], domain=domain or None, certificate=certificate or None)
+        return cls(
+            price_class=PRICE_CLASSES[price_class],
+            domain=domain or None,
+            certificate=certificate or None,
+            local_port=_read_local_port(node),
+        )
+
+
+def _read_local_port(node: Node) -> int | None:
+    """Return the port of `edgetrain web serve`, or None with CloudFront. Raise `UsageError` for a setting that would have no effect."""
+    cloudfront_setting = read_matching_setting(node, "cloudfront", re.compile("yes|no"), "yes or no") or "yes"
+    unused = ("web_port",) if cloudfront_setting == "yes" else ("web_domain", "web_price_class")
+    for name in unused:
+        if node.try_get_context(name):
+            raise UsageError(f"{name} has no effect with cloudfront={cloudfront_setting}: unset it with -c {name}=")
+    if cloudfront_setting == "yes":
+        return None
+    return read_integer_setting(node, "web_port", 1024, 65535) or LOCAL_PORT
 
 
 class WebSite(Construct):
-    """Bucket, distribution and headers. `url` has no final slash.
+    """Bucket, distribution and headers; without CloudFront only the bucket. `url` has no final slash.
 
     The API must not refer to the distribution, whose origin is the API: that would be a cycle. Page and API share an
     origin, so the API does not need CORS for this page.
@@ -117,6 +137,10 @@ class WebSite(Construct):
         """
         super().__init__(scope, construct_id)
         self.bucket = self._create_bucket()
+        self.distribution: cloudfront.Distribution | None = None
+        if settings.local_port is not None:
+            self.url = f"http://localhost:{settings.local_port}"  # Cognito returns to this host without TLS
+            return
         headers = self._create_headers_policy(
             connects_to=[sign_in_url, *_list_bucket_origins(models), *_list_bucket_origins(runs)],
             shows=_list_bucket_origins(images),
@@ -219,37 +243,14 @@ class WebSite(Construct):
             ),
             custom_headers_behavior=cloudfront.ResponseCustomHeadersBehavior(
                 custom_headers=[
-                    header(header="Permissions-Policy", value=PERMISSIONS, override=True),
-                    header(header="Cross-Origin-Opener-Policy", value="same-origin", override=True),
-                    header(header="Cross-Origin-Resource-Policy", value="same-origin", override=True),
+                    header(header=name, value=value, override=True) for name, value in CUSTOM_HEADERS.items()
                 ]
             ),
         )
 
 
-def build_content_security_policy(connects_to: list[str], shows: list[str]) -> str:
-    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`, and compile WebAssembly."""
-    directives = {
-        "default-src": ["'self'"],
-        "script-src": ["'self'", "'wasm-unsafe-eval'"],
-        "worker-src": ["'self'"],
-        "style-src": ["'self'"],
-        "img-src": ["'self'", "blob:", "data:", *shows],
-        "connect-src": ["'self'", *connects_to],
-        "object-src": ["'none'"],
-        "base-uri": ["'none'"],
-        "frame-ancestors": ["'none'"],
-        "form-action": ["'none'"],
-    }
-    return "; ".join(" ".join([name, *sources]) for name, sources in directives.items())
-
-
 def _list_bucket_origins(bucket: s3.IBucket) -> list[str]:
-    """Return the hosts of a bucket's presigned URLs: SDKs use one or the other."""
-    return [
-        f"https://{bucket.bucket_name}.s3.{Aws.REGION}.amazonaws.com",
-        f"https://{bucket.bucket_name}.s3.amazonaws.com",
-    ]
+    return list_bucket_origins(bucket.bucket_name, Aws.REGION)
 
 
 def _make_account_wide_name(what: str) -> str:

@@ -8,11 +8,15 @@ import zipfile
 import pytest
 
 from edgetrain import limits
+from edgetrain.cli.deploying.plan import make_plan
 from edgetrain.deployment.packaging.contexts import DOCKERFILE
 from edgetrain.deployment.targets import aws_target
+from edgetrain.sdk.cloud.logs import DESCRIPTION
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK
+from edgetrain.sdk.doctor import ticks
 from localcloud.sagemaker.dockerfile import stages
 from stacks.checks import SynthesisedStack, check_assembly, find_problems
+from stacks.settings import KEYS, check_settings
 from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise
 from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, INFERENCE, OBSERVABILITY, STACKS, Assembly
@@ -116,3 +120,65 @@ def test_without_endpoints_the_main_path_needs_neither_sagemaker_nor_docker(else
     for stack in needed:
         assert "sagemaker:InvokeEndpoint" not in json.dumps(elsewhere.template(stack))
         assert not json.loads((elsewhere.folder / f"{stack}.assets.json").read_text()).get("dockerImages")
+
+
+#: Resources that name a function without starting it on their own.
+NO_TRIGGERS = (
+    "AWS::StepFunctions",
+    "AWS::ApiGatewayV2",
+    "AWS::IAM",
+    "AWS::SSM",
+    "AWS::Lambda::Permission",
+    "AWS::Lambda::Function",
+)
+SMALL = {
+    "endpoints": "shared",
+    "cloudfront": "no",
+    "keep_updates_days": "30",
+    "retrain": "rate(7 days)",
+    "mask_keeper": "deploy",
+}
+
+
+@pytest.fixture(scope="module")
+def small(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
+    """A deployment for a new account, with all optional functions. Every other setting is empty, which stands for its default."""
+    context = dict.fromkeys(KEYS - {"target"}, "") | SMALL
+    check_settings(context)
+    return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("small"), **context)
+
+
+def list_properties(assembly: Assembly, kind: str) -> list[dict]:
+    resources = [one for stack in STACKS for one in assembly.raw_template(stack)["Resources"].values()]
+    return [resource["Properties"] for resource in resources if resource["Type"].startswith(kind)]
+
+
+def test_a_new_account_needs_one_endpoint_and_no_cloudfront(small: Assembly) -> None:
+    check_assembly(small.folder)
+    (config,) = list_properties(small, "AWS::SageMaker::EndpointConfig")
+    assert config["ProductionVariants"][0]["ServerlessConfig"]["MaxConcurrency"] == 5
+    assert list_properties(small, "AWS::CloudFront") == []
+    (client,) = list_properties(small, "AWS::Cognito::UserPoolClient")
+    assert client["CallbackURLs"] == client["LogoutURLs"] == ["http://localhost:4580/"]
+
+
+def test_the_next_deployment_finds_the_settings(small: Assembly) -> None:
+    outputs = {name: one["Value"] for name, one in small.raw_template("EdgetrainStorage")["Outputs"].items()}
+    assert make_plan((), outputs, added=(), given={}, reset=False).settings == SMALL
+
+
+def test_the_doctor_knows_every_function_that_runs_by_itself(small: Assembly) -> None:
+    """A function that neither a state machine, the API nor another function calls has to have a rule that the doctor examines."""
+    examined = []
+    for file in small.folder.glob("*.template.json"):
+        resources = json.loads(file.read_text())["Resources"]
+        functions = [name for name, one in resources.items() if one["Type"] == "AWS::Lambda::Function"]
+        others = [one for one in resources.values() if not one["Type"].startswith(NO_TRIGGERS)]
+        for function in functions:
+            if triggers := [one for one in others if function in json.dumps(one.get("Properties"))]:
+                schedules = {
+                    one["Properties"].get("ScheduleExpression") for one in triggers if one["Type"] == ticks.RULE
+                }
+                assert schedules & ticks.RECENT_MINUTES.keys(), f"the doctor does not check {function}"
+                examined.append(DESCRIPTION.match(resources[function]["Properties"]["Description"])["state"])
+    assert sorted(examined) == ["ExpireUpdates", "RunSchedules", "RunSchedules", "WatchFleet"]

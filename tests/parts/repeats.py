@@ -11,6 +11,7 @@ OWN_TRAINER = f"{WALKTHROUGHS}test_own_trainer.py::test_"
 
 #: A test -> the one that runs in any case. Both are the beginnings of pytest's ids.
 REPEATS = {
+    f"{WALKTHROUGHS}test_aws.py::test_without_cloudfront": f"{WALKTHROUGHS}test_aws.py::test_from_an_empty_account",
     f"{WALKTHROUGHS}test_raspberry_pi.py": f"{INTEGRATION}devices/test_cameras_that_learn.py",
     f"{WALKTHROUGHS}test_phone.py": f"{E2E}test_learn.py",
     f"{WALKTHROUGHS}test_versions.py": f"{INTEGRATION}serving/test_promotion.py",

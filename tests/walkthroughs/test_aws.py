@@ -1,9 +1,15 @@
-"""Follow docs/tutorials/aws.md. The account is an embedded cloud that an AWS profile names, so `--cloud aws` runs as it is written."""
+"""Follow docs/tutorials/aws.md. The account is an embedded cloud that an AWS profile names, so `--cloud aws` runs as it is written.
+
+On Linux on x86-64, it gets the templates and layers that AWS would get, and runs them on the functions' Python.
+"""
 
 import json
 import os
+import platform
 import re
 import shlex
+import socket
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -15,17 +21,35 @@ import pytest
 from edgetrain.cli.browser import browser, find_browser
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.cli.demos.see_page import SeePage, open_tab
+from edgetrain.common.reporter import SILENT
 from edgetrain.deployment import process
+from edgetrain.deployment.targets import host_target
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, read_stacks
+from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.runs.records import read_run
 from localcloud.proxies import reached_directly
 from tests.helpers.project import ROOT
+from tests.helpers.walkthroughs.environments import install_functions_python
 from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 NEW_ACCOUNT_CONCURRENCY = 10
-SETUP = "edgetrain setup --operator ada --cloud aws"
+DEPLOY = "edgetrain deploy --operator ada"
+IS_LIKE_LAMBDA = (sys.platform, platform.machine()) == ("linux", "x86_64")
+#: In place of Python, this starts a cloud that answers as AWS does to an account that is not verified for CloudFront.
+UNVERIFIED = """\
+#!{python}
+import runpy, sys
+from localcloud.cloudfront import api
+
+def refuse(*given, **more):
+    raise ValueError("Your account must be verified before you can add new CloudFront resources.")
+
+api.register = refuse
+del sys.argv[:2]
+runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+"""
 PLACEHOLDER = '{\n    "Comment": "Insert your JSON here"\n}'
 PROFILE = """\
 [profile new]
@@ -36,10 +60,23 @@ aws_secret_access_key = any
 """
 
 
+@pytest.fixture(scope="module")
+def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return install_functions_python(tmp_path_factory.mktemp("python")) if IS_LIKE_LAMBDA else Path(sys.executable)
+
+
 @pytest.fixture
-def account(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Connection]:
+def account(
+    python: Path, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Connection]:
     monkeypatch.setattr(process, "ASSEMBLIES", (str(tmp_path / "work" / "cdk.out"),))  # where its ECR finds images
-    running = process.start(tmp_path / "account", port=0, lambda_concurrency=NEW_ACCOUNT_CONCURRENCY)
+    if getattr(request, "param", None) == "unverified":
+        (tmp_path / "unverified").write_text(UNVERIFIED.format(python=python))
+        python = tmp_path / "unverified"
+        python.chmod(0o755)
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "executable", str(python))
+        running = process.start(tmp_path / "account", port=0, lambda_concurrency=NEW_ACCOUNT_CONCURRENCY)
     try:
         yield Connection.embedded(running.endpoint)
     finally:
@@ -53,7 +90,6 @@ def reader(account: Connection, tmp_path: Path) -> Reader:
     node = f"exec {shlex.quote(sys.executable)} -m edgetrain.common.application.node"
     programs = {
         "docker": 'test "$1" = version -o "$1" = buildx',
-        "npm": f'PATH={shlex.quote(os.environ["PATH"])} {node} npm "$@"',
         "npx": f'AWS_ENDPOINT_URL={account.endpoint} PATH={shlex.quote(os.environ["PATH"])} {node} npx "$@"',
     }
     for name, line in programs.items():
@@ -66,43 +102,86 @@ def reader(account: Connection, tmp_path: Path) -> Reader:
         "AWS_PROFILE": "new",
         "AWS_EC2_METADATA_DISABLED": "true",
         "CDK_DOCKER": str(tmp_path / "bin" / "docker"),
-        "EDGETRAIN_TARGET": "host",
+        "EDGETRAIN_TARGET": "aws" if IS_LIKE_LAMBDA else "host",
+        "EDGETRAIN_COCO": "yes",
     }
     kept = {name: value for name, value in made.environment.items() if not name.startswith("AWS_")}
-    return replace(made, environment={**kept, **settings, **reached_directly()})
+    made = replace(made, environment={**kept, **settings, **reached_directly()})
+    made.run("edgetrain app .")  # otherwise it would deploy from the clone, whose cdk.out other tests may use
+    (ROOT / "build" / "layers").mkdir(parents=True, exist_ok=True)
+    (made.folder / "build").mkdir()
+    (made.folder / "build" / "layers").symlink_to(ROOT / "build" / "layers")
+    return made
 
 
 def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reader, account: Connection) -> None:
-    def share_layers(_printed: str) -> None:
-        (ROOT / "build" / "layers").mkdir(parents=True, exist_ok=True)
-        (reader.folder / "build").mkdir()
-        (reader.folder / "build" / "layers").symlink_to(ROOT / "build" / "layers")
-
     def in_the_consoles(printed: str) -> None:
         lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))
         assert f"Input:         {lines['Input']}" in reader.page.read_text()
-        assert "To add central training, run `npx cdk deploy EdgetrainCentral`." in printed
+        assert "To add central training, run `edgetrain deploy EdgetrainCentral`." in printed
         assert sorted(read_stacks(account)[0]) == sorted(set(STACKS) - set(LATER_STACKS))
         start_rounds(account, lines["State machine"], lines["Input"])
         detect(lines["Web app"], lines["Operator"].split()[-1], reader.folder.parent)
+        assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 1
+        runtimes = {one["Runtime"] for one in account.client("lambda").list_functions()["Functions"]}
+        assert runtimes == {"python3.13" if IS_LIKE_LAMBDA else host_target().runtime}
+        deployment = Deployment(lambda: account, SILENT)
+        deployment.models.promote("digits")
+        assert list(deployment.predict("digits", ROOT / "examples" / "seven.json").labels) == ["7"]
+        assert deployment.detect(photograph("chelsea"))[0].label == "Cat"
+        assert deployment.detect(photograph("chelsea"), "coco")[0].label == "cat"
 
     standing = os.umask(0o077)  # as on a hardened machine
     try:
         printed = reader.follow(
-            instead={"cdk deploy": "cdk deploy --require-approval never", "remove": "remove --yes"},
-            after={"edgetrain app .": share_layers, SETUP: in_the_consoles},
+            instead={"deploy": "deploy --yes", "remove": "remove --yes"},
+            after={DEPLOY: in_the_consoles},
         )
     finally:
         os.umask(standing)
-    next_step = re.findall(r"^\w+\.NextStep = .+$", printed["npx cdk deploy EdgetrainEdge"], re.MULTILINE)[-1]
-    assert next_step in reader.page.read_text()
-    checked = printed["edgetrain doctor --deployed --cloud aws"].splitlines()
-    assert {line for line in reader.page.read_text().splitlines() if line.startswith("ok  ")} < set(checked)
-    assert [line for line in checked if not line.startswith("ok  ")] == []
+    assert re.search(r"^The deployment works: (\d+) of \1 checks are ok", printed[DEPLOY], re.MULTILINE), printed[
+        DEPLOY
+    ]
+    assert "doctor-" not in printed["edgetrain runs list --cloud aws"]
     assert "SUCCEEDED" in printed["edgetrain runs list --cloud aws"]
     assert json.loads((reader.folder / "model" / "manifest.json").read_text())["metrics"]["accuracy"] > 0.7
     assert account.client("lambda").list_functions()["Functions"] == []
     assert [bucket["Name"][:4] for bucket in account.client("s3").list_buckets()["Buckets"]] == ["cdk-"]
+
+
+@pytest.mark.parametrize("account", ["unverified"], indirect=True)
+def test_without_cloudfront_all_else_works_and_the_settings_stay(reader: Reader, account: Connection) -> None:
+    assert "fail  docker" in reader.run(f"! CDK_DOCKER=false {DEPLOY} --yes")
+    assert account.client("cloudformation").describe_stacks()["Stacks"] == []
+    refused = reader.run(f"! {DEPLOY} --yes -c keep_updates_days=30")
+    assert "`edgetrain deploy -c cloudfront=no` deploys everything else" in refused
+    bare = reader.run("! npx cdk deploy")
+    assert bare.index("`npx cdk deploy EdgetrainEdge`") < bare.index("specify which stacks")
+
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    printed = reader.run(f"{DEPLOY} --yes --no-coco -c cloudfront=no -c web_port={port}")
+    assert f"cloudfront=no, endpoints=shared, keep_updates_days=30, web_port={port}" in printed
+    assert "cdk bootstrap" not in printed
+    serve = re.search("`(edgetrain web serve.*?)`", printed)[1].split()
+    with subprocess.Popen(
+        serve, cwd=reader.folder, env=reader.environment, stdout=subprocess.PIPE, text=True
+    ) as server:
+        try:
+            detect(
+                server.stdout.readline().strip(),
+                re.search(r"with the password (\S+)", printed)[1],
+                reader.folder.parent,
+            )
+        finally:
+            server.terminate()
+    assert server.returncode == 0
+
+    before = read_stacks(account)[1]
+    assert "password is unchanged" in reader.run(f"{DEPLOY} --yes --no-coco EdgetrainObservability")
+    stacks, after = read_stacks(account)
+    assert before.items() < after.items()
+    assert sorted(stacks) == sorted(STACKS)
 
 
 def start_rounds(account: Connection, link: str, run_input: str) -> None:

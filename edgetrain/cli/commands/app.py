@@ -15,6 +15,7 @@ from edgetrain.common.application.node import is_new_enough
 NEXT = """\
 Try next, in {folder}:
   edgetrain up                    # an embedded cloud with this application and your changes
+  edgetrain deploy                # to AWS, in one step; or with the CDK's own commands:
   {node}npm ci --omit=dev               # the CDK's command line
   {node}npx cdk bootstrap               # once for each account and region
   edgetrain doctor --target aws   # what your AWS account and this machine lack

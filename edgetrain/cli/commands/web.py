@@ -1,4 +1,4 @@
-"""`edgetrain web`: build, publish, share and remove the web app."""
+"""`edgetrain web`: build, publish, share, serve and remove the web app."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.commands import share
+from edgetrain.cli.commands import share, web_serve
 from edgetrain.cli.groups import new_group
 from edgetrain.common.application.places import application_dir
 from edgetrain.errors import UsageError
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.documents import PublishedDocument
 
-group = new_group("Build, publish, share and remove the web app.")
+group = new_group("Build, publish, share, serve and remove the web app.")
 
 WEB, DIST = "web", "dist"
 
@@ -40,6 +40,7 @@ def publish(
 
 
 group.command()(share.share)
+group.command()(web_serve.serve)
 
 
 @group.command()

@@ -63,6 +63,13 @@ class Connection:
         """The id of the credentials' account."""
         return str(self.client("sts").get_caller_identity()["Account"])
 
+    def resolve(self) -> "Connection":
+        """Return the connection with the region and the endpoint of the user's profile, for programs that may read it differently."""
+        from botocore.session import get_session
+
+        profile = get_session().get_scoped_config()
+        return replace(self, region=self._session.region_name, endpoint=self.endpoint or profile.get("endpoint_url"))
+
     def place(self) -> str:
         """Return where the requests go, for messages: the account and the region on AWS."""
         return "this cloud" if self.is_local else self.account_and_region()

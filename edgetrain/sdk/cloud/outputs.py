@@ -138,7 +138,7 @@ def not_deployed(what: str, missing: Sequence[str], connection: "Connection | No
 
 def make_deploy_command(stack: str) -> str:
     """Return the command that deploys a stack of the application to AWS, with those that it needs."""
-    return f"npx cdk deploy {prefix_of()}{stack}"
+    return "edgetrain deploy" if stack == MAIN_STACK else f"edgetrain deploy {prefix_of()}{stack}"
 
 
 def list_later_commands(deployed: Collection[str]) -> dict[str, str]:

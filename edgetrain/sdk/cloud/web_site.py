@@ -32,7 +32,7 @@ SCOPES: Final = ("openid", "edgetrain/detect", "edgetrain/contribute")
 #: Path of the API on the web app's origin.
 API_URL: Final = "/api"
 #: Outputs that a site needs.
-NEEDED: Final = ("WebUrl", "WebBucket", "DistributionId", "SignInUrl", "WebClientId")
+NEEDED: Final = ("WebUrl", "WebBucket", "SignInUrl", "WebClientId")
 
 #: File names with a hash of the content: `assets/index-DIoKO1gN.js`.
 HASHED: Final = re.compile(r"assets/[^/]+-[A-Za-z0-9_-]{8,}\.[a-z0-9.]+")
@@ -66,7 +66,8 @@ class Site:
 
     url: str
     bucket: str
-    distribution: str
+    #: None in a deployment without CloudFront.
+    distribution: str | None
     config: Mapping[str, Any]
 
     @classmethod
@@ -84,7 +85,7 @@ class Site:
         return cls(
             url=flat["WebUrl"],
             bucket=flat["WebBucket"],
-            distribution=flat["DistributionId"],
+            distribution=flat.get("DistributionId"),
             config={"apiUrl": API_URL, "signIn": sign_in, "tasks": tasks},
         )
 
@@ -209,8 +210,10 @@ class SitePublisher:
     def _delete(self, keys: list[str]) -> None:
         delete_objects(self._s3, self._site.bucket, [{"Key": key} for key in keys])
 
-    def _invalidate(self) -> str:
+    def _invalidate(self) -> str | None:
         """Invalidate all files at once, which AWS bills as one path."""
+        if self._site.distribution is None:
+            return None
         batch: Any = {"Paths": {"Quantity": 1, "Items": ["/*"]}, "CallerReference": str(uuid.uuid4())}
         made = self._cloudfront.create_invalidation(DistributionId=self._site.distribution, InvalidationBatch=batch)
         return made["Invalidation"]["Id"]

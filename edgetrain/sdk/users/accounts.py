@@ -44,7 +44,7 @@ def add_machine(sign_in: SignIn, name: str, scopes: Sequence[str]) -> MachineDoc
         UsageError: the name is invalid, or a scope is unknown.
         UserExists: the name is taken.
     """
-    _check_name(name)
+    check_name(name)
     known = sign_in.scopes()
     if not scopes or (unknown := sorted(set(scopes) - set(known))):
         problem = f"unknown scopes {', '.join(unknown)}" if scopes else "no scopes are given"
@@ -129,7 +129,7 @@ def check_person(sign_in: SignIn, name: str) -> None:
         UsageError: the name is invalid.
         UserExists: it belongs to a machine user.
     """
-    _check_name(name)
+    check_name(name)
     if sign_in.find_machine(name) is not None:
         raise _make_name_taken_error(name)
 
@@ -153,7 +153,7 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     except ClientError as error:
         if code_of(error) == NO_GROUP:
             raise NotDeployed(
-                f"the user pool has no group {group}: deploy this version with `edgetrain up` or `cdk deploy --all`"
+                f"the user pool has no group {group}: deploy this version with `edgetrain up` or `edgetrain deploy`"
             ) from error
         if code_of(error) != "UserNotFoundException":
             raise
@@ -264,7 +264,8 @@ def new_password() -> str:
             return made
 
 
-def _check_name(name: str) -> None:
+def check_name(name: str) -> None:
+    """Raise `UsageError` if no user can have this name."""
     if not NAME.fullmatch(name):
         raise UsageError(
             f"the name is {name!r}: expected 1 to 64 letters, digits, dots, hyphens and underscores, starting with a letter or digit"

@@ -202,8 +202,8 @@ def test_status_of_an_embedded_cloud(edgetrain_, cloud, tmp_path):
         data_dir=str(tmp_path / "cloud"),
         stacks=STACKS,
         not_deployed={
-            "central training": "npx cdk deploy EdgetrainCentral",
-            "alarms and a dashboard": "npx cdk deploy EdgetrainObservability",
+            "central training": "edgetrain deploy EdgetrainCentral",
+            "alarms and a dashboard": "edgetrain deploy EdgetrainObservability",
         },
     )
     plain = edgetrain_("status").stdout

@@ -3,17 +3,20 @@
 import json
 import time
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
+from edgetrain.sdk.cloud.logs import DeployedFunction
 from edgetrain.sdk.cloud.outputs import ALWAYS
 from edgetrain.sdk.detection.api_client import Reply
 from edgetrain.sdk.doctor import diagnosis, examination
 from edgetrain.sdk.doctor.calls import Answer, Caller, CallFailed
 from edgetrain.sdk.doctor.checks import ConsoleChecks, list_reading_routes
 from edgetrain.sdk.doctor.redaction import redact
+from edgetrain.sdk.doctor.ticks import check_tick
 from edgetrain.server.api.routes import ROUTES
 
 AWS = SimpleNamespace(is_local=False, place=lambda: "account 210987654321, region eu-north-1")
@@ -153,18 +156,57 @@ def test_late_log_lines_are_awaited_and_a_closed_log_is_named(monkeypatch):
     [
         (disconnect, ["fail"], "`edgetrain status --cloud aws`"),
         (deny, ["fail"], "administrator's credentials"),
-        (lambda _: ({}, {}), ["fail"], "cdk deploy EdgetrainEdge"),
-        (lambda _: ({"A": "CREATE_COMPLETE"}, dict.fromkeys(ALWAYS, "a")), ["ok", "warn"], "cdk deploy EdgetrainEdge"),
+        (lambda _: ({}, {}), ["fail"], "`edgetrain deploy`"),
+        (lambda _: ({"A": "CREATE_COMPLETE"}, dict.fromkeys(ALWAYS, "a")), ["ok", "warn"], "`edgetrain deploy`"),
         (
             lambda _: ({"A": "ROLLBACK_COMPLETE"}, dict.fromkeys(ALWAYS, "a")),
             ["fail", "warn"],
-            "cdk deploy EdgetrainEdge",
+            "`edgetrain deploy`",
         ),
     ],
 )
 def test_without_an_api_it_says_what_is_missing_and_hides_the_account(monkeypatch, read_stacks, levels, remedy):
     monkeypatch.setattr(examination, "read_stacks", read_stacks)
+    monkeypatch.setattr(examination._Examination, "_check_parts", lambda *_: None)
     document = examination.examine(AWS, None, pytest.fail)
     assert ([finding.level for finding in document.findings], document.healthy) == (levels, "fail" not in levels)
     assert remedy in document.findings[-1].do
     assert "210987654321" not in document.model_dump_json()
+
+
+@pytest.mark.parametrize(
+    ("calls", "errors", "age", "state", "level", "words"),
+    [
+        ([2, 1], [], 60, "ENABLED", "ok", "no error in the last 15 minutes"),
+        ([3, 2, 1], [2, 1], 60, "ENABLED", "fail", "2 of 3 calls in the last 15 minutes have failed: KeyError: new"),
+        ([3, 2, 1], [2], 60, "ENABLED", "warn", "it works again"),
+        ([], [], 1, "ENABLED", "ok", "not called yet"),
+        ([], [], 60, "ENABLED", "warn", "has not run"),
+        ([5], [], 60, "DISABLED", "warn", "disabled"),
+    ],
+)
+def test_a_tick_is_judged_by_its_latest_calls(calls, errors, age, state, level, words):
+    """The numbers are minutes ago."""
+    now = datetime(2027, 1, 1, tzinfo=UTC)
+
+    def read_metric(**asked):
+        counted = errors if asked["MetricName"] == "Errors" else calls
+        return {
+            "Datapoints": [{"Timestamp": now - timedelta(minutes=ago), "Sum": float(ago in counted)} for ago in calls]
+        }
+
+    def read_log(**asked):
+        logged = {1000 * (now.timestamp() - 60 * ago): text for ago, text in {9: "old", 1: "new"}.items()}
+        events = [
+            {"timestamp": at, "eventId": at, "message": f"[ERROR] KeyError: {text}"} for at, text in logged.items()
+        ]
+        return [{"events": [event for event in events if event["timestamp"] >= asked["startTime"]]}]
+
+    pages = SimpleNamespace(paginate=read_log)
+    client = SimpleNamespace(get_metric_statistics=read_metric, get_paginator=lambda _: pages)
+    changed_at = f"{now - timedelta(minutes=age):%Y-%m-%dT%H:%M:%S}.000+0000"
+    function = DeployedFunction(name="WatchFleet", physical_name="f", log_group="g", changed_at=changed_at)
+    rule = {"Name": "r", "State": state, "ScheduleExpression": "rate(1 minute)"}
+    finding = check_tick(SimpleNamespace(client=lambda _: client), rule, function, now)
+    assert finding.level == level
+    assert words in finding.found

@@ -216,7 +216,7 @@ class SageMakerEndpoints:
 def no_endpoint(task: str) -> RequestRefused:
     """Return the error for a deployment without endpoints."""
     return RequestRefused(
-        f"task {task} has no endpoint: an operator can run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`",
+        f"task {task} has no endpoint: an operator can run `edgetrain deploy -c endpoints=shared`",
         code="task_not_found",
     )
 

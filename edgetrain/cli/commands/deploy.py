@@ -1,0 +1,179 @@
+"""`edgetrain deploy`: from an account's credentials to a checked deployment."""
+
+import json
+import os
+import sys
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from edgetrain.cli import advice, console
+from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import CloudName
+from edgetrain.common.application.places import application_dir
+from edgetrain.common.locks import locked
+from edgetrain.deployment.naming import STACK_VARIABLE, prefix_of
+from edgetrain.errors import Interrupted, UsageError
+from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, endpoint_of_environment, find_connection
+
+if TYPE_CHECKING:
+    from edgetrain.cli.deploying.plan import Plan
+    from edgetrain.sdk.cloud.connection import Connection
+
+
+def deploy(
+    context: typer.Context,
+    stacks: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="[STACK]...",
+            help="Add `EdgetrainCentral` (central training) or `EdgetrainObservability` (alarms). Deployed stacks are always updated.",
+            show_default=False,
+        ),
+    ] = None,
+    *,
+    operator: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME", help="Create this person's account for the web app, as `setup` does.", show_default=False
+        ),
+    ] = None,
+    settings: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--context",
+            "-c",
+            metavar="NAME=VALUE",
+            help="Change a setting, as with `cdk deploy`. `NAME=` restores its default. May be repeated.",
+            show_default=False,
+        ),
+    ] = None,
+    reset_settings: Annotated[
+        bool,
+        typer.Option(
+            "--reset-settings", help="Use only the settings of -c and cdk.json, and not the last deployment's."
+        ),
+    ] = False,
+    yes: Annotated[bool, typer.Option("--yes", help="Deploy without asking for confirmation.")] = False,
+    destination: Annotated[
+        CloudName | None,
+        typer.Option(
+            "--cloud",
+            envvar=CLOUD_VARIABLE,
+            help="`local` rehearses the deployment in a running embedded cloud.",
+            show_default="aws, unless --data-dir or AWS_ENDPOINT_URL is given",
+        ),
+    ] = None,
+    data_dir: Path | None,
+) -> None:
+    """Deploy the application to AWS, set it up, and check that it works.
+
+    Names the account, the region and the idle price, and asks. Then it runs the doctor, `cdk bootstrap` if needed, `cdk deploy`,
+    `edgetrain setup` and `edgetrain doctor --deployed`. It keeps the last settings: repeat it to continue, to change one, or to upgrade.
+    """
+    from edgetrain.cli.deploying.plan import make_plan, parse_settings
+    from edgetrain.cli.deploying.steps import Steps
+    from edgetrain.sdk.cloud.outputs import read_stacks
+    from edgetrain.sdk.users.accounts import check_name
+
+    folder = _find_application()
+    given = _read_project_settings(folder) | parse_settings(settings or ())
+    setup_options = []
+    if operator is not None:
+        check_name(operator)
+        setup_options += ["--operator", operator]
+    has_data_dir = advice.is_typed("data_dir", context)
+    if destination is None:
+        destination = CloudName.LOCAL if has_data_dir or endpoint_of_environment() else CloudName.AWS
+    cloud_options = ["--cloud", destination.value]
+    if has_data_dir:
+        if destination is CloudName.AWS:
+            raise UsageError("--data-dir names an embedded cloud, and --cloud is aws: expected only one of them")
+        cloud_options += ["--data-dir", str(data_dir)]
+    connection = _connect(destination, data_dir)
+    with locked(folder / "app.py", partial(console.note, "waiting for another deployment from this machine")):
+        plan = make_plan(*read_stacks(connection), added=stacks or (), given=given, reset=reset_settings)
+        _confirm(connection, plan, yes=yes)
+        steps = Steps(connection, cloud_options, folder, plan)
+        try:
+            with signals_interrupt():
+                needs_bootstrap = steps.check_requirements()
+                steps.synthesise()
+                if needs_bootstrap:
+                    steps.bootstrap()
+                steps.deploy()
+                steps.set_up(setup_options)
+                steps.check_result()
+        except KeyboardInterrupt as error:
+            raise Interrupted(
+                "interrupted: CloudFormation finishes a stack that it has begun; repeat the command to continue"
+            ) from error
+
+
+def _find_application() -> Path:
+    """Return the application's folder. Raise `UsageError` if the user has their own application, or a copy that is too old."""
+    if stack := os.environ.get(STACK_VARIABLE):
+        raise UsageError(
+            f"{STACK_VARIABLE} names your own stack {stack!r}: deploy that with `cdk deploy`, or unset the variable"
+        )
+    folder = application_dir()
+    if not (folder / "stacks" / "recorded_settings.py").is_file():
+        raise UsageError(
+            f"{folder} has the application of an earlier version: update it with `edgetrain app DIR` (docs/upgrading.md), or deploy it "
+            "as it is with `npx cdk deploy`"
+        )
+    return folder
+
+
+def _read_project_settings(folder: Path) -> dict[str, str]:
+    """Return Edgetrain's settings in the application's cdk.json. Raise `UsageError` if it cannot be read."""
+    from edgetrain.clients.site.policy_file import POLICY_FILE
+
+    file = folder / "cdk.json"
+    try:
+        written = json.loads(file.read_bytes())["context"].items()
+    except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
+        raise UsageError(
+            f'{file} cannot be read ({error}): expected a JSON object with the settings in "context"'
+        ) from error
+    settings = {"site": POLICY_FILE} if (folder / POLICY_FILE).exists() else {}
+    for name, value in written:
+        if name.isidentifier():  # the CDK's own names have other characters
+            settings[name] = "" if value is None else str(value)
+    return settings
+
+
+def _connect(cloud: CloudName, data_dir: Path | None) -> "Connection":
+    """Connect to the cloud. Raise `UsageError` if the region or the credentials are missing or wrong."""
+    from edgetrain.cli.doctor.account import check_access
+
+    connection = find_connection(cloud, data_dir, None)
+    for finding in check_access(connection):
+        if finding.level == "fail":
+            raise UsageError(f"{finding.found}: {finding.do}")
+    return connection
+
+
+def _confirm(connection: "Connection", plan: "Plan", *, yes: bool) -> None:
+    """Show the plan, and ask. Raise `UsageError` if the answer is no, or if there is no terminal to ask in."""
+    place = connection.account_and_region()
+    price = plan.describe_idle_price()
+    if connection.is_local:
+        place += " of the embedded cloud"
+        price = f"none here; on AWS {price}"
+    lines = {
+        "Deploy to" if plan.is_new else "Update in": place,
+        "Stacks": ", ".join(prefix_of() + stack for stack in plan.stacks) + ", with dependencies and IAM roles",
+        "Settings": plan.describe_settings(),
+        "Idle price": price,
+    }
+    for title, text in lines.items():
+        console.result(f"{title + ':':<15}{text}")
+    if yes:
+        return
+    if not sys.stdin.isatty():
+        raise UsageError("deploying needs a confirmation, and standard input is not a terminal: expected --yes")
+    if not typer.confirm("Continue?", err=True):
+        raise UsageError("nothing was created or changed")

@@ -1,0 +1,158 @@
+"""Decide which stacks `edgetrain deploy` deploys with which settings, and what these need and cost. Nothing here reads or writes."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from edgetrain.cli.doctor.account import Wanted
+from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS, list_served_tasks
+from edgetrain.deployment.naming import PREFIX_VARIABLE, SETTING_OUTPUT, SITE_STACK, prefix_of
+from edgetrain.errors import UsageError
+from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER, parse_endpoints
+
+CENTRAL: Final = "EdgetrainCentral"
+ALARMS: Final = "EdgetrainObservability"
+#: The stacks that can be named -> their dollars a month while nothing runs (docs/deploying.md#while-nothing-runs).
+IDLE_DOLLARS: Final = {MAIN_STACK: 1.15, CENTRAL: 0.07, ALARMS: 6}
+KEY_DOLLARS: Final = 1
+#: Settings that each add a KMS key.
+WITH_KEY: Final = {"encryption": "kms", "mask_keeper": "deploy"}
+#: Settings that each add instances, which are billed by the hour.
+WITH_INSTANCES: Final = ("instance_type", "shared_instance_type", "notebook_instance_type")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Plan:
+    """A deployment. `stacks` have no prefix. An empty setting stands for its default, and the synthesis checks all of them."""
+
+    stacks: tuple[str, ...]
+    settings: Mapping[str, str]
+    last_settings: Mapping[str, str]
+    is_new: bool
+
+    @property
+    def has_endpoints(self) -> bool:
+        return self.settings.get("endpoints") != "no"
+
+    @property
+    def needs_docker(self) -> bool:
+        """Whether the CDK has to build a container image."""
+        if self.has_endpoints and not self.settings.get("image_uri"):
+            return True
+        return CENTRAL in self.stacks and not self.settings.get("training_image_uri")
+
+    def list_needs(self) -> Wanted:
+        """Return what the doctor has to find in the account."""
+        settings = self.settings
+        concurrency = settings.get("serverless_concurrency", "")
+        training_instance = settings.get("training_instance_type") or Wanted.training_instance
+        return Wanted(
+            endpoints=len(list_served_tasks(settings.get("serve"), settings.get("endpoints"))),
+            serverless_concurrency=int(concurrency) if concurrency.isdecimal() else None,
+            are_own_serverless=self.has_endpoints and not settings.get("instance_type"),
+            is_shared_serverless=self.has_endpoints and not settings.get("shared_instance_type"),
+            training_instance=training_instance if CENTRAL in self.stacks else None,
+            cloudfront=settings.get("cloudfront") != "no",
+        )
+
+    def describe_idle_price(self) -> str:
+        """Return what the deployment costs on AWS while nothing runs."""
+        dollars = sum(IDLE_DOLLARS[stack] for stack in self.stacks)
+        dollars += KEY_DOLLARS * len(WITH_KEY.items() & self.settings.items())
+        price = f"about {dollars:.2f} dollars a month, plus storage"
+        if instances := [self.settings[name] for name in WITH_INSTANCES if self.settings.get(name)]:
+            price += f", plus every hour of the instances ({', '.join(instances)})"
+        return price
+
+    def describe_settings(self) -> str:
+        """Return the settings in one line. Those that change have their last value, too."""
+        parts = []
+        for name in sorted({*self.settings, *self.last_settings}):
+            value = self.settings.get(name, "")
+            part = f"{name}={value}" if value else f"{name} at its default"
+            if self.last_settings.get(name, value) != value:
+                part += f" (was {self.last_settings[name]})"
+            parts.append(part)
+        return ", ".join(parts) or "the defaults"
+
+
+def parse_settings(typed: Sequence[str]) -> dict[str, str]:
+    """Return the values of `-c` by name. Raise `UsageError` for one that is not `NAME=VALUE`, or that contradicts another."""
+    settings: dict[str, str] = {}
+    for text in typed:
+        name, equals, value = (part.strip() for part in text.partition("="))
+        if not equals or not name or name.startswith("-"):
+            raise UsageError(
+                f"-c is {text!r}: expected NAME=VALUE, or NAME= for its default (docs/reference/settings.md)"
+            )
+        if settings.setdefault(name, value) != value:
+            raise UsageError(f"-c {name} is both {settings[name]!r} and {value!r}: expected one value")
+    return settings
+
+
+def make_plan(
+    deployed: Collection[str],
+    outputs: Mapping[str, str],
+    *,
+    added: Sequence[str],
+    given: Mapping[str, str],
+    reset: bool,
+) -> Plan:
+    """Plan to deploy the main stack, the `deployed` ones and the `added` ones.
+
+    The `given` settings replace those that the `outputs` have recorded. With `reset`, the recorded ones are not used.
+
+    Raises:
+        UsageError: a stack is unknown, the last settings are unknown, or a setting belongs to another kind of deployment.
+    """
+    stacks = _choose_stacks(deployed, added)
+    is_new = "DataBucket" not in outputs
+    if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
+        raise UsageError(
+            "an earlier version of Edgetrain made this deployment, and did not record its settings: read docs/upgrading.md, repeat "
+            "every -c of the last `cdk deploy`, and add --reset-settings this once"
+        )
+    last = parse_settings(
+        [value for name, value in outputs.items() if name.startswith(SETTING_OUTPUT) and "=" in value]
+    )
+    settings = dict(given) if reset else {**last, **given}
+    if "endpoints" not in settings and "serve" not in settings:
+        settings |= _keep_endpoints(outputs)
+    _refuse_other_deployments(settings)
+    return Plan(stacks=stacks, settings=settings, last_settings=last, is_new=is_new)
+
+
+def _choose_stacks(deployed: Collection[str], added: Sequence[str]) -> tuple[str, ...]:
+    """Return the stacks to name to the CDK, which adds those that they need."""
+    prefix = prefix_of()
+    names = {form: stack for stack in IDLE_DOLLARS for form in (stack, prefix + stack)}
+    for name in added:
+        if name not in names:
+            raise UsageError(f"there is no stack {name!r} to add: expected {' or '.join(LATER_STACKS)}")
+    wanted = {MAIN_STACK, *(names[name] for name in (*deployed, *added) if name in names)}
+    if ALARMS in wanted:
+        wanted.add(CENTRAL)
+    return tuple(stack for stack in IDLE_DOLLARS if stack in wanted)
+
+
+def _keep_endpoints(outputs: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings with which a deployment keeps its endpoints. A new one gets only the shared endpoint."""
+    if tasks := parse_endpoints(outputs):
+        return {} if set(tasks) == set(DEFAULT_TASKS) else {"serve": ",".join(sorted(tasks))}
+    if "ApiUrl" in outputs and "SharedEndpoint" not in outputs:
+        return {"endpoints": "no"}
+    return {"endpoints": "shared"}
+
+
+def _refuse_other_deployments(settings: Mapping[str, str]) -> None:
+    """Raise `UsageError` for settings with which the CDK would deploy something else than what is set up and checked."""
+    if settings.get("prefix", prefix_of()) != prefix_of():
+        raise UsageError(f"all commands need the prefix: run `export {PREFIX_VARIABLE}={settings['prefix']}` first")
+    if settings.get("site", "") not in ("", "none"):
+        raise UsageError(
+            f"with a site's policy, run `npx cdk deploy {SITE_STACK}`; for the operator's application, add -c site=none"
+        )
+    if settings.get("mask_keeper", "").isdecimal():
+        raise UsageError(
+            f"a mask keeper for another account is deployed alone: run `npx cdk deploy {MASK_KEEPER}` with this setting"
+        )

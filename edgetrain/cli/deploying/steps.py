@@ -1,0 +1,152 @@
+"""The steps of `edgetrain deploy`. Each prints the command with which a user would do the same."""
+
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from edgetrain.cli import console
+from edgetrain.cli.commands.doctor import show_finding
+from edgetrain.cli.deploying.plan import Plan
+from edgetrain.cli.doctor import account, machine
+from edgetrain.common.application.node import node_environment
+from edgetrain.common.application.npm import npm_package
+from edgetrain.deployment.naming import DEPLOYING_VARIABLE, prefix_of
+from edgetrain.deployment.targets import TARGET_VARIABLE
+from edgetrain.errors import DeploymentFailed
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.sdk.doctor.examination import examine
+from edgetrain.sdk.doctor.findings import Finding, fail
+from edgetrain.sdk.documents import DoctorFinding
+from edgetrain.storage.executions import StepFunctionsExecutions
+
+#: The application is synthesised once, into this folder. `cdk bootstrap` and `cdk deploy` would each repeat that.
+ASSEMBLY: Final = "cdk.out"
+#: The outputs with the state machines whose executions must not meet new code.
+MACHINES: Final = ("StateMachineArn", "CentralTrainingArn")
+
+
+@dataclass(frozen=True)
+class Steps:
+    """Deploys the application in `folder`. `cloud_options` lead other commands to the cloud of `connection`."""
+
+    connection: Connection
+    cloud_options: Sequence[str]
+    folder: Path
+    plan: Plan
+
+    def check_requirements(self) -> bool:
+        """Run the doctor for this plan, and return whether the account has to be bootstrapped. Raise `DeploymentFailed` if it fails."""
+        _announce("edgetrain", "doctor", "--target", "aws")
+        needs_bootstrap = False
+        for check in (self._check_machine, self._check_account):
+            failed = []
+            for finding in check():
+                if (finding.what, finding.level) == ("bootstrap", "fail"):
+                    needs_bootstrap = True
+                    continue
+                _show_problem(finding)
+                if finding.level == "fail":
+                    failed.append(finding.what)
+            if failed:
+                raise DeploymentFailed(
+                    f"nothing was created or changed, because of the failed checks above: {', '.join(failed)}"
+                )
+        console.result("This machine and the account are ready.")
+        return needs_bootstrap
+
+    def _check_machine(self) -> Iterator[Finding]:
+        if self.plan.needs_docker and not self.connection.is_local and (docker := machine.docker()).level != "ok":
+            yield replace(docker, level="fail")
+            return
+        npm_package("aws-cdk")
+        yield from machine.of_every_target()
+        if not self.connection.is_local:
+            yield machine.bytecode()
+
+    def _check_account(self) -> Iterator[Finding]:
+        yield from account.of_the_account(self.connection, self.plan.list_needs())
+        outputs = read_outputs(self.connection)
+        client = self.connection.client("stepfunctions")
+        for arn in filter(None, map(outputs.get, MACHINES)):
+            if running := StepFunctionsExecutions(client, arn).list_running():
+                names = ", ".join(execution.arn.rpartition(":")[2] for execution in running)
+                stop = shlex.join(["edgetrain", "runs", "stop", "RUN", *self.cloud_options])
+                yield fail(
+                    "executions",
+                    f"in progress: {names}",
+                    f"wait for their end; or stop a run with `{stop}`, and resume it later",
+                )
+
+    def synthesise(self) -> None:
+        """Write the templates, which also checks the settings. Raise `DeploymentFailed` if that fails."""
+        context = [word for name, value in sorted(self.plan.settings.items()) for word in ("-c", f"{name}={value}")]
+        program = shlex.join([sys.executable, "app.py"])
+        if self.folder != Path.cwd():
+            _announce("cd", str(self.folder))
+        if not self._run_cdk("synth", "--quiet", "--app", program, "--output", ASSEMBLY, *context):
+            raise DeploymentFailed(
+                "nothing was created or changed, because the synthesis has failed: see its message above"
+            )
+
+    def bootstrap(self) -> None:
+        """Create the bucket and the roles with which the CDK deploys. Raise `DeploymentFailed` if that fails."""
+        place = f"aws://{self.connection.account}/{self.connection.resolve().region}"
+        if not self._run_cdk("bootstrap", place, "--app", ASSEMBLY):
+            raise DeploymentFailed(
+                "`cdk bootstrap` has failed: see its message above; it needs an administrator's credentials"
+            )
+
+    def deploy(self) -> None:
+        """Create or update the stacks. Raise `DeploymentFailed` if that fails, after showing CloudFormation's cause and its remedy."""
+        stacks = [prefix_of() + stack for stack in self.plan.stacks]
+        if self._run_cdk("deploy", *stacks, "--app", ASSEMBLY, "--require-approval", "never"):
+            return
+        for finding in account.run_check("stacks", self.connection, account.check_stacks):
+            if finding.level != "ok":
+                show_finding(replace(finding, level="fail"))
+        raise DeploymentFailed(
+            "`cdk deploy` has failed: see above. The finished stacks stay, and the next `edgetrain deploy` continues"
+        )
+
+    def set_up(self, options: Sequence[str]) -> None:
+        """Run `edgetrain setup` with these options. Raise `DeploymentFailed` if it fails."""
+        words = ["edgetrain", "setup", *options, *self.cloud_options]
+        _announce(*words)
+        if subprocess.run([sys.executable, "-m", *words], check=False).returncode:
+            raise DeploymentFailed(
+                f"the stacks are deployed, but not set up: see above, and repeat `{shlex.join(words)}`"
+            )
+
+    def check_result(self) -> None:
+        """Check the deployment, and show only the problems, so that the password stays on the screen. Raises `DeploymentFailed`."""
+        _announce("edgetrain", "doctor", "--deployed", *self.cloud_options)
+        document = examine(self.connection, _show_problem, console.note)
+        if not document.healthy:
+            raise DeploymentFailed("the application is deployed and set up, but the checks above have failed")
+        passed = sum(finding.level == "ok" for finding in document.findings)
+        console.result(f"The deployment works: {passed} of {len(document.findings)} checks are ok.")
+
+    def _run_cdk(self, *words: str) -> bool:
+        """Run the CDK's command line in the account and region that the user has confirmed, and return whether it has succeeded."""
+        _announce("npx", "cdk", *words)
+        environment = node_environment() | self.connection.resolve().environment() | {DEPLOYING_VARIABLE: "yes"}
+        if self.connection.is_local:
+            environment.setdefault(TARGET_VARIABLE, "host")
+        elif self.connection.resolve().endpoint is None:
+            environment[TARGET_VARIABLE] = "aws"  # the shell may still have the value of `edgetrain env`
+        command = [str(npm_package("aws-cdk") / "bin" / "cdk"), *words]
+        return subprocess.run(command, cwd=self.folder, env=environment, check=False).returncode == 0
+
+
+def _announce(*words: str) -> None:
+    console.result(f"\n$ {shlex.join(words)}")
+
+
+def _show_problem(finding: Finding | DoctorFinding) -> None:
+    if finding.level != "ok":
+        show_finding(finding)

@@ -1,0 +1,34 @@
+"""The web app's security headers, which CloudFront or `edgetrain web serve` adds to every response."""
+
+from typing import Final
+
+#: Those for which CloudFront has no setting. The site may use the camera, the microphone and the motion sensors, but nothing else.
+CUSTOM_HEADERS: Final = {
+    "Permissions-Policy": (
+        "camera=(self), microphone=(self), accelerometer=(self), gyroscope=(self), geolocation=(), payment=(), usb=()"
+    ),
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+}
+
+
+def build_content_security_policy(connects_to: list[str], shows: list[str]) -> str:
+    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`, and compile WebAssembly."""
+    directives = {
+        "default-src": ["'self'"],
+        "script-src": ["'self'", "'wasm-unsafe-eval'"],
+        "worker-src": ["'self'"],
+        "style-src": ["'self'"],
+        "img-src": ["'self'", "blob:", "data:", *shows],
+        "connect-src": ["'self'", *connects_to],
+        "object-src": ["'none'"],
+        "base-uri": ["'none'"],
+        "frame-ancestors": ["'none'"],
+        "form-action": ["'none'"],
+    }
+    return "; ".join(" ".join([name, *sources]) for name, sources in directives.items())
+
+
+def list_bucket_origins(bucket: str, region: str) -> list[str]:
+    """Return the hosts of a bucket's presigned URLs: SDKs use one or the other."""
+    return [f"https://{bucket}.s3.{region}.amazonaws.com", f"https://{bucket}.s3.amazonaws.com"]

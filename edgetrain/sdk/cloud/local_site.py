@@ -1,0 +1,95 @@
+"""Stands in for CloudFront on the operator's machine: serves the published web app, and passes `/api/` on to the API."""
+
+from collections.abc import Iterable
+from http import client as http
+from typing import Final
+from urllib.parse import urlsplit
+from wsgiref.types import StartResponse, WSGIEnvironment
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from edgetrain.deployment.web_headers import CUSTOM_HEADERS, build_content_security_policy, list_bucket_origins
+from edgetrain.errors import EdgetrainError, ObjectNotFound
+from edgetrain.sdk.cloud.outputs import Outputs
+from edgetrain.sdk.cloud.web_site import API_URL, INDEX, WebFile
+from edgetrain.sdk.detection.api_client import Reply, Send
+from edgetrain.server.state.fleet.sites import region_of
+from edgetrain.storage.base import ObjectStore
+
+#: The headers that the API gets, by their names in WSGI. The operator's AWS credentials are never added.
+REQUEST_HEADERS: Final = {
+    "CONTENT_TYPE": "Content-Type",
+    "HTTP_ACCEPT": "Accept",
+    "HTTP_AUTHORIZATION": "Authorization",
+    "HTTP_IF_NONE_MATCH": "If-None-Match",
+}
+#: These describe the API's own connection, and its body before it was decoded.
+DROPPED_HEADERS: Final = frozenset(
+    {"connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length"}
+)
+
+
+class LocalSite:
+    """A WSGI application for the web app of a deployment. `files` is the bucket to which it was published."""
+
+    def __init__(self, outputs: Outputs, files: ObjectStore, send: Send) -> None:
+        self._url = outputs.require("web_url")
+        self._api_url = outputs.require("api_url")
+        self._security_headers = _build_security_headers(outputs)
+        self._files = files
+        self._send = send
+
+    def __call__(self, request: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        try:
+            reply = self._answer(request)
+        except ObjectNotFound:
+            reply = _make_text_reply(404, "This file is not published. `edgetrain setup` publishes the web app.")
+        except (EdgetrainError, ClientError, BotoCoreError) as error:
+            reply = _make_text_reply(502, str(error))
+        headers = {name: value for name, value in reply.headers.items() if name not in DROPPED_HEADERS}
+        headers |= self._security_headers | {"content-length": str(len(reply.body))}
+        start_response(f"{reply.status} {http.responses.get(reply.status, 'Unknown')}", [*headers.items()])
+        return [] if request["REQUEST_METHOD"] == "HEAD" else [reply.body]
+
+    def _answer(self, request: WSGIEnvironment) -> Reply:
+        # The sign-in returns only to this host. A foreign page whose name points to this machine gets nothing, either.
+        if request.get("HTTP_HOST") != urlsplit(self._url).netloc:
+            return Reply(307, {"location": f"{self._url}/"}, b"")
+        method = request["REQUEST_METHOD"]
+        if request["REQUEST_URI"].startswith(f"{API_URL}/"):
+            url = self._api_url + request["REQUEST_URI"].removeprefix(API_URL)
+            headers = {name: request[key] for key, name in REQUEST_HEADERS.items() if request.get(key)}
+            return self._send(method, url, headers, request["wsgi.input"].read() or None)
+        if method not in ("GET", "HEAD"):
+            return _make_text_reply(405, "The web app's files can only be read.")
+        key = request["PATH_INFO"].lstrip("/") or INDEX
+        if (
+            ".." in key
+        ):  # no file has such a name, and in a URL with the bucket in its path it could lead to another bucket
+            raise ObjectNotFound(key)
+        file = WebFile(key, self._files.get(key))
+        return Reply(
+            200, {"content-type": file.headers["ContentType"], "cache-control": file.headers["CacheControl"]}, file.body
+        )
+
+
+def _make_text_reply(status: int, text: str) -> Reply:
+    return Reply(status, {"content-type": "text/plain; charset=utf-8"}, text.encode())
+
+
+def _build_security_headers(outputs: Outputs) -> dict[str, str]:
+    """Return the headers that CloudFront would add, except the one that demands TLS."""
+    sign_in = outputs.require("sign_in_url")
+
+    def list_origins(bucket: str) -> list[str]:
+        if sign_in.startswith("http:"):  # an embedded cloud has one host for all services
+            return [sign_in]
+        return list_bucket_origins(bucket, region_of(outputs.state_machine_arn))
+
+    connects_to = [sign_in, *list_origins(outputs.models_bucket), *list_origins(outputs.runs_bucket)]
+    return {
+        "content-security-policy": build_content_security_policy(connects_to, list_origins(outputs.data_bucket)),
+        "x-content-type-options": "nosniff",
+        "referrer-policy": "no-referrer",
+        **{name.lower(): value for name, value in CUSTOM_HEADERS.items()},
+    }

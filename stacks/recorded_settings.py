@@ -1,0 +1,16 @@
+"""Record the settings of a deployment in its outputs, from which `edgetrain deploy` repeats them (docs/adr/0095)."""
+
+from aws_cdk import CfnOutput, Stack
+
+from edgetrain.deployment.naming import SETTING_OUTPUT
+from stacks.settings import KEYS
+
+
+def record_settings(stack: Stack) -> None:
+    """Add an output for each setting that is given, and one with their number, by which a deployment without any is recognised."""
+    count = 0
+    for name in sorted(KEYS - {"prefix", "target"}):  # these two choose the deployment
+        if value := stack.node.try_get_context(name):
+            CfnOutput(stack, SETTING_OUTPUT + name.title().replace("_", ""), value=f"{name}={value}")
+            count += 1
+    CfnOutput(stack, f"{SETTING_OUTPUT}Count", value=str(count))

@@ -1,0 +1,153 @@
+"""`edgetrain deploy`, with an account and programs that only record. tests/walkthroughs/test_aws.py runs the real ones."""
+
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from edgetrain.cli.deploying import steps
+from edgetrain.cli.deploying.plan import make_plan
+from edgetrain.cli.doctor import account, machine
+from edgetrain.errors import UsageError
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.doctor.findings import fail, ok, warn
+from edgetrain.storage.executions import Execution
+
+EARLIER = {"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s", "ObjectsEndpoint": "o", "DetectionEndpoint": "d"}
+RECORDED = EARLIER | {
+    "SettingCount": "2",
+    "SettingEncryption": "encryption=kms",
+    "SettingRetrain": "retrain=rate(7 days)",
+}
+
+
+def plan(outputs, *, deployed=(), added=(), reset=False, **given):
+    return make_plan(deployed, outputs, added=added, given=given, reset=reset)
+
+
+@pytest.mark.parametrize(
+    ("outputs", "settings"),
+    [
+        ({}, {"endpoints": "shared"}),
+        (EARLIER, {}),
+        (RECORDED, {}),
+        (EARLIER | {"PumpsEndpoint": "p"}, {"serve": "detection,objects,pumps"}),
+        ({"DataBucket": "d", "ApiUrl": "a"}, {"endpoints": "no"}),
+        ({"DataBucket": "d", "ApiUrl": "a", "SharedEndpoint": "s"}, {"endpoints": "shared"}),
+    ],
+)
+def test_a_new_deployment_has_one_endpoint_and_others_keep_theirs(outputs, settings):
+    assert plan(outputs, reset=True).settings == settings
+
+
+def test_settings_stay_until_they_are_changed_and_unknown_ones_are_not_guessed():
+    assert plan(RECORDED).settings == {"encryption": "kms", "retrain": "rate(7 days)"}
+    changed = plan(RECORDED, retrain="", keep_images="never")
+    assert changed.describe_settings() == "encryption=kms, keep_images=never, retrain at its default (was rate(7 days))"
+    with pytest.raises(UsageError, match=r"did not record its settings.*--reset-settings"):
+        plan(EARLIER)
+
+
+def test_deployed_stacks_are_updated_and_priced(monkeypatch):
+    monkeypatch.setenv("EDGETRAIN_PREFIX", "Blue")
+    planned = plan(
+        RECORDED, deployed=["BlueEdgetrainStorage", "BlueEdgetrainObservability"], instance_type="ml.c5.large"
+    )
+    assert planned.stacks == ("EdgetrainEdge", "EdgetrainCentral", "EdgetrainObservability")
+    assert (
+        planned.describe_idle_price()
+        == "about 8.22 dollars a month, plus storage, plus every hour of the instances (ml.c5.large)"
+    )
+
+
+def test_docker_is_needed_only_to_build_an_image():
+    assert plan({}).needs_docker
+    assert not plan({}, endpoints="no").needs_docker
+    assert not plan({}, image_uri="ready").needs_docker
+    assert plan({}, added=["EdgetrainCentral"], endpoints="no").needs_docker
+
+
+@pytest.fixture
+def world(monkeypatch):
+    made = SimpleNamespace(calls=[], failing=None, docker=ok("docker", ""), findings=[], running=[], healthy=True)
+
+    def run(command, **more):
+        words = [str(word) for word in command]
+        step = "setup" if "setup" in words else words[1]
+        made.calls.append(step)
+        if step != "setup":
+            assert (more["env"]["AWS_REGION"], more["env"]["EDGETRAIN_TARGET"]) == ("eu-west-1", "aws")
+        return subprocess.CompletedProcess(command, int(step == made.failing))
+
+    monkeypatch.setenv("AWS_REGION", "eu-west-1")
+    monkeypatch.setattr(Connection, "account", "210987654321")
+    monkeypatch.setattr(Connection, "client", lambda *_: None)
+    monkeypatch.setattr("edgetrain.sdk.cloud.outputs.read_stacks", lambda _: ({}, {"StateMachineArn": "m"}))
+    monkeypatch.setattr(account, "check_access", lambda _: [])
+    monkeypatch.setattr(account, "check_stacks", lambda _: [warn("stacks", "rolled back", "the remedy")])
+    monkeypatch.setattr(account, "of_the_account", lambda *_: made.findings)
+    monkeypatch.setattr(machine, "docker", lambda: made.docker)
+    monkeypatch.setattr(machine, "of_every_target", list)
+    monkeypatch.setattr(machine, "bytecode", lambda: ok("bytecode", ""))
+    monkeypatch.setattr(steps, "npm_package", Path)
+    monkeypatch.setattr(steps, "node_environment", lambda: {"EDGETRAIN_TARGET": "host"})
+    monkeypatch.setattr(steps, "subprocess", SimpleNamespace(run=run))
+    monkeypatch.setattr(steps.StepFunctionsExecutions, "list_running", lambda _: made.running)
+    monkeypatch.setattr(steps, "examine", lambda *_: SimpleNamespace(healthy=made.healthy, findings=[]))
+    return made
+
+
+def test_it_names_account_region_and_price_and_needs_an_answer(edgetrain_, world):
+    outcome = edgetrain_("deploy")
+    assert (outcome.code, world.calls) == (2, [])
+    assert "account 210987654321, region eu-west-1" in outcome.stdout
+    assert "about 1.15 dollars a month" in outcome.stdout
+
+
+def test_it_bootstraps_only_if_needed_and_prints_its_commands(edgetrain_, world):
+    assert edgetrain_("deploy", "--yes").code == 0
+    world.findings = [fail("bootstrap", "missing", "")]
+    printed = edgetrain_("deploy", "--yes", "--operator", "ada", "-c", "retrain=rate(7 days)").stdout
+    assert world.calls == ["synth", "deploy", "setup", "synth", "bootstrap", "deploy", "setup"]
+    assert "-c endpoints=shared -c 'retrain=rate(7 days)'\n" in printed
+    assert "$ npx cdk bootstrap aws://210987654321/eu-west-1 " in printed
+    assert "$ edgetrain setup --operator ada " in printed
+
+
+@pytest.mark.parametrize(
+    ("fault", "calls", "words"),
+    [
+        ({"docker": warn("docker", "its daemon is not running", "start it")}, [], "fail  docker"),
+        ({"findings": [fail("bootstrap", "", ""), fail("quota", "0", "ask")]}, [], "fail  quota"),
+        ({"running": [Execution("arn:first", "RUNNING")]}, [], "in progress: first"),
+        ({"findings": [fail("bootstrap", "", "")], "failing": "synth"}, ["synth"], "nothing was created"),
+        ({"failing": "deploy"}, ["synth", "deploy"], "the remedy"),
+        ({"failing": "setup"}, ["synth", "deploy", "setup"], "not set up"),
+        ({"healthy": False}, ["synth", "deploy", "setup"], "checks above have failed"),
+    ],
+)
+def test_a_failed_step_ends_it(edgetrain_, world, fault, calls, words):
+    vars(world).update(fault)
+    outcome = edgetrain_("deploy", "--yes")
+    assert (outcome.code, world.calls) == (1, calls)
+    assert words in outcome.stdout + outcome.stderr
+
+
+@pytest.mark.parametrize(
+    ("typed", "words"),
+    [
+        ("Central", "expected EdgetrainCentral or"),
+        ("-c cloudfront", "expected NAME=VALUE"),
+        ("-c serve=a -c serve=b", "both 'a' and 'b'"),
+        ("-c prefix=Blue", "export EDGETRAIN_PREFIX=Blue"),
+        ("-c site=site.toml", "cdk deploy EdgetrainSite"),
+        ("-c mask_keeper=111122223333", "cdk deploy EdgetrainMaskKeeper"),
+        ("--operator ada@example.org", "the name is"),
+        ("--cloud aws --data-dir cloud", "only one of them"),
+    ],
+)
+def test_a_mistake_is_refused_before_any_step(edgetrain_, world, typed, words):
+    outcome = edgetrain_("deploy", "--yes", *typed.split())
+    assert (outcome.code, world.calls) == (2, [])
+    assert words in outcome.stderr
