@@ -22,6 +22,8 @@ __all__ = ["api", "cloud"]  # fixtures: the folders with deployments share one c
 
 # moto reads these variables once, when the first test of this process imports it.
 os.environ.update(SETTINGS)
+# Commands download and serve DETR only in the tests that give them `--coco`.
+os.environ["EDGETRAIN_COCO"] = "0"
 
 KINDS = ("unit", "infrastructure", "integration", "e2e", "faults", "walkthroughs", "platforms", "judges", "accuracy")
 HERE = Path(__file__).parent

@@ -15,14 +15,15 @@ function licences(): Plugin {
     generateBundle() {
       const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
       const others = OTHER_PACKAGES.map((name) => `\n\n${name}\n\n${read(`node_modules/${name}/LICENSE`)}`);
-      const source = NOTICE + read("../LICENSE") + others.join("");
+      const credits = `\n\n${read("src/samples/CREDITS.txt")}`;
+      const source = NOTICE + read("../LICENSE") + others.join("") + credits;
       this.emitFile({ type: "asset", fileName: "licences.txt", source });
     },
   };
 }
 
 /** Files that are loaded on demand. The service worker does not store them. */
-const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console)[^/]*$/;
+const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console|sample-)[^/]*$/;
 const PUBLIC = new URL("public/", import.meta.url);
 
 /** Insert the list of the page's files and the build's id into the service worker. */

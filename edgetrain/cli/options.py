@@ -80,6 +80,22 @@ Cores = Annotated[
         min=1, metavar="N", help="Train and evaluate on at most this many cores (default: all).", show_default=False
     ),
 ]
+OperatorOption = Annotated[
+    str | None,
+    typer.Option(
+        metavar="NAME",
+        help="Create this person's account with the operator role, and print its password once.",
+        show_default=False,
+    ),
+]
+CocoOption = Annotated[
+    bool,
+    typer.Option(
+        "--coco/--no-coco",
+        envvar="EDGETRAIN_COCO",
+        help="Serve DETR, a detector of COCO's 80 classes, as task `coco`. Downloads 167 MB from the Hugging Face hub once.",
+    ),
+]
 
 
 ModelArgument = Annotated[

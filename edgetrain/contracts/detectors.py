@@ -16,6 +16,8 @@ DOUBT_SCORE: Final = "doubt_score"
 TRAINER_MIN_SCORE: Final = "min_score"
 #: The task of the pretrained detectors.
 PRETRAINED_TASK: Final = "objects"
+#: The task as which `edgetrain setup` serves DETR.
+COCO_TASK: Final = "coco"
 
 
 class DetectorInput(Contract):

@@ -22,6 +22,8 @@ NEXT_STEP: Final = "NextStep"
 SETTING_OUTPUT: Final = "Setting"
 #: Is set while `edgetrain deploy` runs the synthesis, which then gives no advice on the CDK's commands.
 DEPLOYING_VARIABLE: Final = "EDGETRAIN_DEPLOYING"
+#: Begins the web app's URL in a deployment without CloudFront. Cognito returns to this host without TLS.
+LOCAL_SITE: Final = "http://localhost:"
 #: The stack of a site, and the beginning of the outputs that `edgetrain.cdk.Site` adds to any stack.
 SITE_STACK = SITE_OUTPUT_PREFIX = "EdgetrainSite"
 #: The id of the endpoint for all tasks without their own. An endpoint's id begins its logical ids and outputs: `SharedEndpoint`.

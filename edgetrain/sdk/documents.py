@@ -249,6 +249,9 @@ class StatusDocument(Document):
     )
 
 
+CocoState = Literal["live", "skipped", "no_endpoint", "name_taken", "failed"]
+
+
 class SetupDocument(Document):
     """`edgetrain setup --json`."""
 
@@ -267,6 +270,10 @@ class SetupDocument(Document):
     not_deployed: dict[str, str] = Field(
         default_factory=dict, description="A part that is not deployed -> the command that adds it on AWS."
     )
+    coco: CocoState = Field(
+        default="skipped", description="`live` if DETR answers as task coco, or else why it does not."
+    )
+    coco_failure: str | None = Field(default=None, description="The error, if `coco` is `failed`.")
 
 
 class PublishedDocument(Document):

@@ -12,6 +12,7 @@ from aws_cdk import aws_s3 as s3
 from constructs import Construct, Node
 
 from edgetrain.deployment.constructs.nag import acknowledge
+from edgetrain.deployment.naming import LOCAL_SITE
 from edgetrain.deployment.web_headers import CUSTOM_HEADERS, build_content_security_policy, list_bucket_origins
 from edgetrain.errors import UsageError
 from stacks.settings import read_integer_setting, read_matching_setting
@@ -139,7 +140,7 @@ class WebSite(Construct):
         self.bucket = self._create_bucket()
         self.distribution: cloudfront.Distribution | None = None
         if settings.local_port is not None:
-            self.url = f"http://localhost:{settings.local_port}"  # Cognito returns to this host without TLS
+            self.url = f"{LOCAL_SITE}{settings.local_port}"
             return
         headers = self._create_headers_policy(
             connects_to=[sign_in_url, *_list_bucket_origins(models), *_list_bucket_origins(runs)],

@@ -1,6 +1,5 @@
 """The published web app of the session's cloud, users, and a browser in which every console message fails a test."""
 
-import hashlib
 import json
 import uuid
 from collections.abc import Callable, Iterator
@@ -15,17 +14,14 @@ from playwright.sync_api import Browser, BrowserContext, expect
 from edgetrain import keys
 from edgetrain.cli.browser import browser
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
-from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry
+from edgetrain.contracts import DataIndex, DatasetPointer
 from edgetrain.sdk.cloud.web_site import publish_site
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.models.pretrained import register_first_detector
-from edgetrain.sdk.models.promoting import promote
-from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.users.accounts import invite
 from edgetrain.sdk.users.sign_in import connect_sign_in
-from edgetrain.server.state.central.endpoints import SageMakerEndpoints
-from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.storage.base import read_record
+from tests.helpers.browser.detectors import serve_other_detector
 from tests.helpers.browser.page import TestedPage, Watch
 from tests.helpers.browser.site import DESKTOP, PASSWORD, PATIENCE_MS, TOKENS, Open, Site, play_tones, program
 from tests.helpers.cloud.player import TASK, Player
@@ -34,9 +30,6 @@ from tests.helpers.cloud.session import DeployedApi, say
 __all__ = ["program"]  # fixtures
 
 expect.set_options(timeout=PATIENCE_MS)
-
-#: Files of a version that an endpoint loads.
-SERVED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
 
 #: Signs in a tab once. Later changes of the tokens by the page are kept.
 SEED = """(() => {
@@ -93,37 +86,9 @@ def unsound(player: Player) -> Iterator[str]:
 
 @pytest.fixture(scope="module")
 def second_detector(site: Site) -> Iterator[str]:
-    """Serve another task while a module's tests run.
-
-    It detects the same objects as the first one, labelled `other cat`, with smaller boxes.
-    """
-    task, federation, connection = "detection", site.api.cloud.federation, site.api.cloud.connection
-    first = find_model(federation, "objects", 1)
-    bodies = {name: federation.models.get(keys.model_file("objects", 1, name)) for name in SERVED}
-    spec = json.loads(bodies[keys.DETECTOR_FILE])
-    spec["task"], spec["labels"] = task, [f"Other {label}" for label in spec["labels"]]
-    spec["decoder"]["anchors"]["max_scale"] /= 2
-    bodies[keys.DETECTOR_FILE] = json.dumps(spec).encode()
-    entries = []
-    for name, body in bodies.items():
-        entries.append(
-            FileEntry(
-                name=name,
-                key=keys.model_file(task, 1, name),
-                sha256=hashlib.sha256(body).hexdigest(),
-                size=len(body),
-            )
-        )
-        federation.models.put_once(entries[-1].key, body)
-    manifest = first.model_copy(update={"task": task, "files": tuple(entries), "golden": None})
-    federation.models.put_once(keys.model_file(task, 1, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
-    s3, bucket = connection.client("s3"), site.api.outputs.models_bucket
-    promotions = Promotions(s3=s3, bucket=bucket)
-    endpoints = SageMakerEndpoints(connection.client("sagemaker-runtime"), site.api.outputs.endpoints)
-    promote(promotions, endpoints, manifest, federation.models, say)
-    yield task
-    for key in list(federation.models.keys(keys.models_prefix(task))):
-        s3.delete_object(Bucket=bucket, Key=key)
+    """Serve another task while a module's tests run."""
+    with serve_other_detector(site, "detection"):
+        yield "detection"
 
 
 @pytest.fixture(scope="session")

@@ -3,7 +3,9 @@
 import pytest
 from playwright.sync_api import expect
 
+from edgetrain.cli.demos.see_page import open_tab
 from edgetrain.sdk.feedback.access import connect_feedback
+from tests.helpers.browser.detectors import serve_other_detector
 from tests.helpers.browser.keyboard import tab_to
 from tests.helpers.browser.page import overlap
 
@@ -76,3 +78,51 @@ def test_the_slider_follows_the_detector_until_the_user_moves_it(see, image_file
     slider.fill("95")
     page.status.filter(has_text="Nothing above the minimum score").wait_for()
     expect(slider).to_have_value("95")
+
+
+@pytest.mark.slow
+def test_coco_is_used_when_it_arrives_and_this_device_runs_the_small_detector(site, see, image_files):
+    """A copy of the small detector takes DETR's place on the shared endpoint, and is listed with DETR's size."""
+
+    def enlarge(route):
+        listed = route.fetch().json()
+        route.fulfill(json=listed | {"files": [file | {"size": 61_000_000} for file in listed["files"]]})
+
+    def send_correction():
+        page.correct()
+        with page.page.expect_response("**/api/feedback") as sent:
+            page.page.get_by_role("button", name="Send").click()
+        page.status.filter(has_text="Thank you").wait_for()
+        return sent.value.json()
+
+    page = see(person=site.reviewer)
+    page.page.route("**/models/coco/1/download", enlarge)
+    advice, about = page.page.get_by_text("edgetrain setup --coco"), page.page.locator("#detector-about")
+    expect(advice).to_be_visible()
+    expect(about).to_contain_text("Detector objects, version 1: 23 classes")
+    page.choose(image_files["chelsea"])
+    assert page.wait_until_found().startswith("Found: cat")
+    with serve_other_detector(site, "coco"):
+        page.page.evaluate("() => dispatchEvent(new Event('online'))")  # ends the pause before the next check
+        page.status.filter(has_text="Found: other cat").wait_for()
+        expect(advice).to_be_hidden()
+        expect(about).to_contain_text("other bicycle, other book")
+
+        page.page.reload()
+        page.choose_sample("Astronaut")
+        assert page.wait_until_found().startswith("Found: other person")
+        page.run_on_this_device()
+        expect(page.page.locator("#device-status")).to_contain_text('runs the small detector "objects"')
+        expect(page.agreement).to_contain_text("they are not compared")
+        of_service = send_correction()
+        page.show_boxes_of("this device")
+        expect(about).to_contain_text("Detector objects")
+        of_device = send_correction()
+        assert (of_service["task"], of_device["task"]) == ("coco", "objects")
+
+        store = connect_feedback(site.api.cloud.connection)
+        store.review("objects", of_device["id"], "REJECTED", reviewed_at="2026-01-01T00:00:00+00:00")
+        open_tab(page.page, "Feedback")
+        page.page.get_by_role("button", name="Reject").click()
+        expect(page.page.get_by_text("There are no corrections to review.")).to_be_visible()
+        assert [row.id for row in store.rows("coco", "REJECTED")] == [of_service["id"]]

@@ -104,12 +104,28 @@ def test_the_service_is_busy(site, see, image_files, watch):
 def test_the_service_gives_a_retry_time(see, image_files, watch):
     watch.expect("503")
     page = see()
-    refusal = {"error": {"code": "endpoint_busy", "message": "the endpoint is busy or still starting"}}
+    refusal = {"error": {"code": "endpoint_unavailable", "message": "the endpoint does not respond"}}
     page.page.route(
         "**/api/detections*", lambda route: route.fulfill(status=503, headers={"Retry-After": "7"}, json=refusal)
     )
     page.choose(image_files["chelsea"])
     assert page.message() == "The service is busy. Try again in 7 seconds."
+
+
+def test_a_cold_start_is_explained_and_outlasted(see, watch):
+    watch.expect("503")
+    page = see()
+    refusal = {"error": {"code": "too_slow", "message": "no response within 25 seconds"}}
+    page.page.route(
+        "**/api/detections*", lambda route: route.fulfill(status=503, headers={"Retry-After": "1"}, json=refusal)
+    )
+    page.choose_sample("Astronaut")
+    explanation = page.page.get_by_text("the endpoint has to start")
+    expect(explanation).to_be_visible()
+    page.page.unroute("**/api/detections*")
+    assert page.wait_until_found().startswith("Found: person, person")
+    expect(explanation).to_be_hidden()
+    expect(page.alert).to_be_hidden()
 
 
 @pytest.mark.slow

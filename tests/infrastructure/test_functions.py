@@ -69,6 +69,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
         "POWERTOOLS_METRICS_NAMESPACE": EDGE,
         "POWERTOOLS_SERVICE_NAME": to_folder_name(route),
     }
+    names |= {"READS_QUOTA": "yes"} if route == "PlanRun" else {}
     names |= {"CHANGES_TABLE": "${LedgerTable}"} if route in RECORDING else {}
     assert {name: text(value) for name, value in properties["Environment"]["Variables"].items()} == {**result, **names}
 
@@ -96,6 +97,7 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
         "POWERTOOLS_METRICS_NAMESPACE": FEDERATED,
         "POWERTOOLS_SERVICE_NAME": to_folder_name(state),
         **({"CLIENT_ROLE_ARN": CLIENT_ROLES[state]} if state in CLIENT_ROLES else {}),
+        **({"READS_QUOTA": "yes"} if state == "StartRun" else {}),
         **({"NOISE_ROLE_ARN": "${NoiseRole.Arn}"} if state in STATES_READING_SEEDS else {}),
         **({"CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"} if state in ("StartRun", "SealRound") else {}),
     }

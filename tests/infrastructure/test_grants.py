@@ -15,6 +15,7 @@ ASSUMED_BY = {"ClientData": "TrainClient", "EvaluationData": "EvaluateModel"}
 #: The only actions with resource `*`, because IAM defines no resources for them. Action -> roles.
 FUNCTIONS = frozenset(f"{state}FunctionRole" for state in STATES)
 WITHOUT_RESOURCE = {
+    "lambda:GetAccountSettings": {"StartRunFunctionRole"},
     "xray:PutTraceSegments": FUNCTIONS | {"TrainingRole"},
     "xray:PutTelemetryRecords": FUNCTIONS | {"TrainingRole"},
     "xray:GetSamplingRules": {"TrainingRole"},

@@ -172,7 +172,10 @@ def test_the_stacks_are_split_by_lifetime(aws: Assembly) -> None:
 def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
     storage, federated = (aws.template(stack)["Outputs"] for stack in (STORAGE, FEDERATED))
     named = {name: text(output["Value"]) for name, output in storage.items() if "Export" not in output}
-    assert named == {name: f"${{{name}}}" for name in (*BUCKETS, "LedgerTable")} | {"PublisherKeyId": "${PublisherKey}"}
+    assert named == {name: f"${{{name}}}" for name in (*BUCKETS, "LedgerTable")} | {
+        "PublisherKeyId": "${PublisherKey}",
+        "SettingCount": "0",
+    }
     # The other exports are for EdgetrainObservability, whose references are weak.
     own = {name: text(output["Value"]) for name, output in federated.items() if not name.startswith("PublishOutput")}
     machine = "TrainingFederatedTraining"

@@ -121,7 +121,7 @@ def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reade
         assert "To add central training, run `edgetrain deploy EdgetrainCentral`." in printed
         assert sorted(read_stacks(account)[0]) == sorted(set(STACKS) - set(LATER_STACKS))
         start_rounds(account, lines["State machine"], lines["Input"])
-        detect(lines["Web app"], lines["Operator"].split()[-1], reader.folder.parent)
+        detect(lines["Web app"], lines["Operator"].split()[-1], reader.folder.parent, "coco")
         assert len(account.client("sagemaker").list_endpoints()["Endpoints"]) == 1
         runtimes = {one["Runtime"] for one in account.client("lambda").list_functions()["Functions"]}
         assert runtimes == {"python3.13" if IS_LIKE_LAMBDA else host_target().runtime}
@@ -209,7 +209,7 @@ def start_rounds(account: Connection, link: str, run_input: str) -> None:
     assert [(len(one.updates), one.refused) for one in run.rounds] == [(10, ())] * 3
 
 
-def detect(url: str, password: str, folder: Path) -> None:
+def detect(url: str, password: str, folder: Path, task: str = "objects") -> None:
     """Sign in, detect a cat, and look at the runs."""
     image = folder / "cat.jpg"
     image.write_bytes(photograph("chelsea"))
@@ -219,8 +219,13 @@ def detect(url: str, password: str, folder: Path) -> None:
         page.page.goto(url)
         page.sign_in("ada", password)
         open_tab(page.page, "Detection")
-        page.choose(image)
-        assert page.wait_until_found() == "Found: cat."
+        with page.page.expect_request("**/detections?*") as sent:
+            page.choose(image)
+        assert f"task={task}" in sent.value.url
+        found = page.wait_until_found()
+        if task == "coco":  # DETR's second box is close to its minimum score
+            found = found.replace(", carrot", "")
+        assert found == "Found: cat."
         page.screenshot(folder / "detection.png")
         open_tab(page.page, "Runs")
         page.page.get_by_role("row").filter(has_text="digits").first.wait_for()

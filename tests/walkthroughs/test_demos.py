@@ -13,7 +13,7 @@ from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from edgetrain.deployment import process
 from tests.helpers.cloud.shell import PATIENCE_SECONDS, Shell, family, left_over, wait_for
 
-PAGES = ("page-camera", "page-this-device", "page-phone")
+PAGES = ("page-scene", "page-camera", "page-this-device", "page-phone")
 
 
 def played(name: str, folder: Path) -> str:
@@ -34,6 +34,7 @@ def test_seeing(tmp_path, program):
     out = tmp_path / "see"
     for name, label in PHOTOGRAPHS.items():
         assert f"{name}: {label.lower()} 0." in result
+    assert "with a sample, and the detector objects: Found: coffee cup" in result
     assert "with the camera, on a desktop: Found: person" in result
     assert "Service and device agree on 1 thing" in result
     for name in (*PAGES, *(f"{name}-boxes" for name in PHOTOGRAPHS)):

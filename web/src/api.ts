@@ -1,6 +1,6 @@
 /** Client of the HTTP API, which `GET /openapi.json` describes. All its errors are `Failure`s. */
 
-import { fields, list, number, text, Unexpected } from "./checks";
+import { type Fields, fields, list, number, text, Unexpected } from "./checks";
 import type { LabelledBox } from "./correction/geometry";
 import type { Detection } from "./detection/boxes";
 import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
@@ -184,10 +184,28 @@ export class Api {
   async newestVersions(): Promise<ReadonlyMap<string, number>> {
     const { body } = await this.call("/models");
     return parseResponse(() => {
-      const models = list(fields(body, "answer")["models"], "models").map((model) => fields(model, "model"));
-      const published = models.filter(({ newest }) => newest !== null);
+      const published = parseModels(body).filter(({ newest }) => newest !== null);
       return new Map(published.map(({ task, newest }) => [text(task, "task"), number(newest, "newest")]));
     });
+  }
+
+  /** Fetch the tasks whose live version is a detector, on whichever endpoint. */
+  async liveDetectors(): Promise<readonly string[]> {
+    const { body } = await this.call("/predictions");
+    return parseResponse(() => {
+      const tasks = list(fields(body, "answer")["tasks"], "tasks").map((task) => fields(task, "task"));
+      return tasks.filter(({ kind }) => kind === "detection").map(({ task }) => text(task, "task"));
+    });
+  }
+
+  /** Fetch the tasks whose newest version is a detector, whether or not it is live. */
+  async publishedDetectors(): Promise<readonly string[]> {
+    const { body } = await this.call("/models");
+    return parseResponse(() =>
+      parseModels(body)
+        .filter((model) => model["is_detector"] === true)
+        .map(({ task }) => text(task, "task")),
+    );
   }
 
   async latestVersion(task: string): Promise<number> {
@@ -249,6 +267,10 @@ export function postRequest(body: unknown): RequestInit {
 
 function rowsOf(boxes: readonly LabelledBox[]): number[][] {
   return boxes.map(({ label, xmin, ymin, xmax, ymax }) => [label, xmin, ymin, xmax, ymax]);
+}
+
+function parseModels(body: unknown): readonly Fields[] {
+  return list(fields(body, "answer")["models"], "models").map((model) => fields(model, "model"));
 }
 
 function parsePage(body: unknown): { readonly ids: readonly string[]; readonly next: string | null } {

@@ -8,33 +8,46 @@ export interface Detector {
   readonly labels: Labels;
 }
 
+/** The tasks of the pretrained detectors: DETR, and the small one that also runs in browsers. */
+export const COCO_TASK = "coco";
+export const SMALL_TASK = "objects";
+
+/** Return the task with which a view of all models opens. The user's own tasks come before the pretrained detectors. */
+export function findDefaultTask(entries: readonly { readonly task: string }[]): string | undefined {
+  const tasks = entries.map(({ task }) => task);
+  return tasks.find((task) => task !== COCO_TASK && task !== SMALL_TASK) ?? tasks[0];
+}
+
 const CHOSEN = "edgetrain.detector";
 
 export class Detectors {
   constructor(
-    /** The first task is the default. */
+    /** The tasks that have their own endpoint, or else only the API's default task. */
     private readonly tasks: readonly string[],
-    private readonly api: Pick<Api, "labels">,
+    private readonly api: Pick<Api, "labels" | "liveDetectors" | "publishedDetectors">,
     private readonly storage: Pick<Storage, "getItem" | "setItem">,
   ) {}
 
-  /** The task of the selected detector. */
-  get chosen(): string {
+  /** Return the task to use: the user's selection if it is offered, or else the first. Without a choice, a configured task. */
+  select(choice: readonly Detector[]): string {
+    const offered = choice.length === 0 ? this.tasks : choice.map(({ task }) => task);
     const stored = this.storage.getItem(CHOSEN);
-    return this.tasks.find((task) => task === stored) ?? this.tasks[0] ?? "";
+    return offered.find((task) => task === stored) ?? offered[0] ?? "";
   }
 
-  set chosen(task: string) {
+  /** Store the user's selection. */
+  remember(task: string): void {
     this.storage.setItem(CHOSEN, task);
   }
 
-  /** List the detectors that have a model; an empty list if only one task is configured. Throws `Failure`. */
+  /** List the detectors that have a model, the pretrained ones first. Throws `Failure`. */
   async choice(): Promise<readonly Detector[]> {
-    if (this.tasks.length < 2) {
-      return [];
-    }
+    const live = await this.api.liveDetectors();
+    const pretrained = [COCO_TASK, SMALL_TASK].filter((task) => live.includes(task));
+    // A task's own endpoint may answer before its model is registered. A single configured task may have no endpoint.
+    const withEndpoint = this.tasks.length > 1 ? this.tasks : [];
     const detectors: Detector[] = [];
-    for (const task of this.tasks) {
+    for (const task of new Set([...pretrained, ...withEndpoint, ...live])) {
       // One after the other, because the first request may have to wake the service up.
       const labels = await this.api.labels(task);
       // Any task can have its own endpoint; only a detector has a score threshold.
@@ -43,5 +56,11 @@ export class Detectors {
       }
     }
     return detectors;
+  }
+
+  /** List the tasks that can have corrections. Devices also send them for versions that are not live. Throws `Failure`. */
+  async listCorrectable(): Promise<readonly string[]> {
+    const [live, published] = await Promise.all([this.api.liveDetectors(), this.api.publishedDetectors()]);
+    return [...new Set([...this.tasks, ...live, ...published])];
   }
 }

@@ -78,6 +78,8 @@ export type FailureKind =
 export interface Facts {
   readonly cause?: unknown;
   readonly status?: number;
+  /** The API's name for the error. */
+  readonly code?: string;
   /** Whole seconds to wait before a retry, from the service's response. */
   readonly seconds?: number;
   /** The service's error message, the name of a field, or a sign-in error's code. */
@@ -308,8 +310,10 @@ export type Kinds = Readonly<Record<string | number, FailureKind>>;
 export function replyFailure(status: number, headers: Headers, body: unknown, kinds: Kinds = {}): Failure {
   const seconds = retryAfter(headers.get("retry-after"));
   const detail = messageOf(body);
-  return new Failure(kinds[codeOf(body)] ?? kinds[status] ?? STATUS_KINDS[status] ?? "unexpected", {
+  const code = codeOf(body);
+  return new Failure(kinds[code] ?? kinds[status] ?? STATUS_KINDS[status] ?? "unexpected", {
     status,
+    ...(code === "" ? {} : { code }),
     ...(seconds === undefined ? {} : { seconds }),
     ...(detail === undefined ? {} : { detail }),
   });

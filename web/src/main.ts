@@ -69,6 +69,7 @@ async function start(): Promise<void> {
 /** Return the places that a signed-in user may use. */
 function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   const { api, notice, rights } = context;
+  const detectors = new Detectors(tasks, api, localStorage);
   let see: See | undefined;
   const places: Place[] = [
     consolePlace("watch", "Runs", context),
@@ -78,7 +79,8 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
       name: "see",
       title: "Detect objects in an image",
       entered: () => {
-        see ??= new See(new Detectors(tasks, api, localStorage), api, notice);
+        see ??= new See(detectors, api, notice);
+        see.enter();
       },
       left: () => see?.leave(),
     },
@@ -88,7 +90,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
     places.push(consolePlace("data", "Data", context), consolePlace("changes", "Changes", context));
   }
   if (rights.reviews) {
-    const review = new Review(tasks, api, notice);
+    const review = new Review(detectors, api, notice);
     places.push({ name: "review", title: "Review corrected images", entered: () => void review.open() });
   }
   return places;

@@ -60,6 +60,31 @@ export async function askUntilKnown<T>(ask: () => Promise<T>, startedAt = 0): Pr
   }
 }
 
+/** SageMaker gives a serverless endpoint's container three minutes to start, but one request waits for only 25 seconds. */
+const MAX_START_SECONDS = 180;
+const STARTING_CODES: ReadonlySet<string | undefined> = new Set(["endpoint_busy", "too_slow"]);
+
+/** Call `ask`, and repeat it while the endpoint is starting and the answer is still wanted. Throws the last failure. */
+export async function askUntilStarted<T>(ask: () => Promise<T>, isWanted: () => boolean): Promise<T> {
+  const deadline = Date.now() + MAX_START_SECONDS * 1000;
+  for (;;) {
+    try {
+      return await ask();
+    } catch (error) {
+      const { kind, facts } = failureOf(error);
+      const isStarting = kind === "slow" || STARTING_CODES.has(facts.code);
+      const milliseconds = (facts.seconds ?? FIRST_PAUSE) * 1000;
+      if (!isStarting || Date.now() + milliseconds > deadline) {
+        throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, milliseconds));
+      if (!isWanted()) {
+        throw error;
+      }
+    }
+  }
+}
+
 export function isTemporary({ kind, facts }: Failure): boolean {
   return TEMPORARY.has(kind) || (facts.status ?? 0) >= 500;
 }
@@ -69,7 +94,7 @@ export function disconnectedWords({ kind }: Failure): string {
 }
 
 /** Wait, but end early if `signal` is aborted or the network is available again. */
-function wait(seconds: number, signal: AbortSignal): Promise<void> {
+export function wait(seconds: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const done = () => {
       clearTimeout(timer);

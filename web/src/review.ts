@@ -2,6 +2,7 @@
 
 import type { Api, Decision, PendingCorrection } from "./api";
 import { Editor } from "./correction/editor";
+import type { Detectors } from "./detectors";
 import { Failure, failureOf } from "./failures";
 import { block, button, element } from "./page/elements";
 import type { Notice } from "./page/notice";
@@ -26,7 +27,7 @@ export class Review {
   readonly #once = new OneAtATime([this.#accept, this.#reject, this.#skip]);
 
   constructor(
-    private readonly tasks: readonly string[],
+    private readonly detectors: Detectors,
     private readonly api: Api,
     private readonly notice: Notice,
   ) {
@@ -48,7 +49,7 @@ export class Review {
     this.notice.clear();
     this.#status.textContent = "Loading corrections...";
     try {
-      this.#queue ??= this.api.pendingCorrections(this.tasks);
+      this.#queue ??= this.api.pendingCorrections(await this.detectors.listCorrectable());
       const next = await this.#queue.next();
       if (next.done) {
         this.#showNothing();

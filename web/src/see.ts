@@ -6,10 +6,10 @@ import { Correcting, type Subject } from "./correction/correcting";
 import { agreement, relabelled } from "./detection/agreement";
 import type { Detection } from "./detection/boxes";
 import type { DetectorSpec } from "./detection/spec";
-import type { Detector, Detectors } from "./detectors";
+import { COCO_TASK, type Detector, type Detectors, SMALL_TASK } from "./detectors";
 import { canRun, Device } from "./device/device";
 import type { DeviceResult } from "./device/messages";
-import { latestModel } from "./device/store";
+import { latestModel, type Progress, type StoredModel } from "./device/store";
 import { Failure, failureOf } from "./failures";
 import { base64Of, imageOfFile, imageOfVideo, type PreparedImage } from "./image";
 import { LOWEST_SCORE, PATIENCE_MILLISECONDS } from "./limits";
@@ -18,12 +18,17 @@ import { block } from "./page/elements";
 import type { Notice } from "./page/notice";
 import { Results } from "./page/results";
 import { Stage } from "./page/stage";
-import { deviceWords, scaledHint } from "./page/words";
+import { agreementWords, deviceWords, scaledHint, substituteWords, uncomparedWords } from "./page/words";
+import { askUntilStarted, isTemporary, wait } from "./retrying";
+import { fetchSample } from "./samples/samples";
 
 const BEFORE = "Take or choose an image.";
+/** While coco is missing, the page checks for it at this interval, for ten minutes after the last image. */
+const CHECK_SECONDS = 15;
+const MAX_CHECKS = 40;
 
 /** The detections of the service or of this device, with the labels and the version of the model. */
-interface Result extends Pick<Subject, "labels" | "version"> {
+interface Result extends Pick<Subject, "task" | "labels" | "version"> {
   readonly detections: readonly Detection[];
   /** The model's own minimum score, if it is known. */
   readonly minScore: number | undefined;
@@ -42,7 +47,11 @@ export class See {
     close: () => this.#closeCamera(),
     take: () => void this.#read(() => imageOfVideo(this.#stage.video)),
     file: (file) => void this.#read(() => imageOfFile(file)),
-    detector: (task) => this.#choose(task),
+    sample: (sample) => void this.#read(async () => imageOfFile(await fetchSample(sample))),
+    detector: (task) => {
+      this.detectors.remember(task);
+      this.#choose(task);
+    },
   });
   readonly #camera = new Camera(this.#stage.video, () => {
     this.#closeCamera();
@@ -55,6 +64,14 @@ export class See {
   #device: Device<DetectorSpec> | null = null;
   #labels: Labels | null = null;
   #choice: readonly Detector[] = [];
+  /** The tasks of the service's detector and of the one on this device. */
+  #task: string;
+  #deviceTask = "";
+  /** Ends when the list of detectors has been loaded, or has failed. */
+  #loading: Promise<void>;
+  /** Ends the checks for coco. */
+  #watching = new AbortController();
+  #checksLeft = MAX_CHECKS;
   /** True if the list of detectors could not be loaded. The next detection loads it again. */
   #detectorsFailed = false;
   /** Incremented for each image and each detection, so that results of earlier ones are ignored. */
@@ -69,11 +86,18 @@ export class See {
   ) {
     this.#correcting = new Correcting(api, notice, (words) => this.#results.corrected(words));
     this.#results.clear(BEFORE);
-    void this.#loadDetectors();
+    this.#task = detectors.select([]);
+    this.#loading = this.#loadDetectors();
+  }
+
+  /** Start to check for coco, because the user has come to this place. */
+  enter(): void {
+    void this.#watchForCoco();
   }
 
   /** Switch the camera off, because the user goes to another place. */
   leave(): void {
+    this.#watching.abort();
     if (this.#camera.running) {
       this.#closeCamera();
     } else {
@@ -85,12 +109,7 @@ export class See {
   async #loadDetectors(): Promise<void> {
     this.#detectorsFailed = false;
     try {
-      this.#choice = await this.detectors.choice();
-      const [first] = this.#choice;
-      if (first !== undefined && this.#chosen === undefined) {
-        this.#choose(first.task); // the detector that was chosen on an earlier visit is no longer available
-      }
-      this.#controls.offer(this.#choice, this.detectors.chosen);
+      this.#offer(await this.detectors.choice());
     } catch (error) {
       this.#detectorsFailed = true;
       if (this.#image === null) {
@@ -100,14 +119,70 @@ export class See {
     }
   }
 
-  /** The selected detector, if there is a choice. */
+  /** Show the detectors, and switch to the user's selection or the best one. */
+  #offer(choice: readonly Detector[]): void {
+    this.#choice = choice;
+    const task = this.detectors.select(choice);
+    this.#controls.offer(choice, task);
+    this.#results.showCocoAdvice(!this.#hasCoco);
+    if (task !== this.#task) {
+      this.#choose(task);
+    } else if (this.#shownResult() === null) {
+      this.#results.showDetector(this.#chosen);
+    }
+  }
+
+  get #hasCoco(): boolean {
+    return this.#choice.some(({ task }) => task === COCO_TASK);
+  }
+
+  /** Offer coco when it arrives, because `edgetrain up` adds it in the background. A correction is not interrupted. */
+  async #watchForCoco(): Promise<void> {
+    this.#watching.abort();
+    this.#watching = new AbortController();
+    const { signal } = this.#watching;
+    this.#checksLeft = MAX_CHECKS;
+    for (;;) {
+      await wait(CHECK_SECONDS, signal);
+      if (signal.aborted || this.#hasCoco) {
+        return;
+      }
+      try {
+        await this.#offerCocoIfLive(signal);
+      } catch (error) {
+        const failure = failureOf(error);
+        // After a temporary failure, the next check is the retry.
+        if (!signal.aborted && !isTemporary(failure)) {
+          this.notice.show(failure, () => void this.#watchForCoco());
+          return;
+        }
+      }
+    }
+  }
+
+  async #offerCocoIfLive(signal: AbortSignal): Promise<void> {
+    if (this.#checksLeft === 0) {
+      return;
+    }
+    this.#checksLeft -= 1;
+    if ((await this.api.liveDetectors()).includes(COCO_TASK)) {
+      const choice = await this.detectors.choice();
+      if (!signal.aborted && !this.#correcting.isOpen) {
+        this.#offer(choice);
+      }
+    }
+  }
+
+  /** The selected detector, if it is known. */
   get #chosen(): Detector | undefined {
-    return this.#choice.find(({ task }) => task === this.detectors.chosen);
+    return this.#choice.find(({ task }) => task === this.#task);
   }
 
   /** Select a detector and run it on the current image. */
   #choose(task: string): void {
-    this.detectors.chosen = task;
+    this.#task = task;
+    this.#serviceResult = null;
+    this.#results.showDetector(this.#chosen);
     this.#labels = null;
     this.notice.clear();
     if (this.#results.onDevice) {
@@ -144,6 +219,7 @@ export class See {
     this.notice.clear();
     this.#discard();
     this.#results.clear("Reading the image...");
+    this.#checksLeft = MAX_CHECKS;
     const turn = this.#turn;
     try {
       const image = await source();
@@ -174,7 +250,7 @@ export class See {
       return;
     }
     if (this.#detectorsFailed) {
-      void this.#loadDetectors();
+      this.#loading = this.#loadDetectors();
     }
     this.#turn += 1;
     const turn = this.#turn;
@@ -184,14 +260,22 @@ export class See {
     this.#results.clear("Looking...");
     this.#stage.busy = true;
     const patience = setTimeout(() => {
-      if (current() && this.#deviceResult === null) {
-        this.#results.showStatus("Detecting... The service may need half a minute to start.");
+      if (!current()) {
+        return;
+      }
+      this.#results.showColdStart(true);
+      if (this.#deviceResult === null) {
+        this.#results.showStatus("Waiting for the service...");
       }
     }, PATIENCE_MILLISECONDS);
     await this.#detectOnDevice(image, current);
-    await this.#detectOnService(image, current);
+    await this.#loading; // if it selects another detector, that starts a new detection
+    if (current()) {
+      await this.#detectOnService(image, current);
+    }
     clearTimeout(patience);
     if (current()) {
+      this.#results.showColdStart(false);
       this.#stage.busy = false;
     }
   }
@@ -218,9 +302,9 @@ export class See {
   async #detectOnService({ blob, name }: PreparedImage, current: () => boolean): Promise<void> {
     try {
       const file = await base64Of(blob);
-      const task = this.detectors.chosen;
+      const task = this.#task;
       const [answer, known] = await Promise.all([
-        this.api.detect(task, name, file),
+        askUntilStarted(() => this.api.detect(task, name, file), current),
         this.#labels ?? this.#chosen?.labels ?? this.api.labels(task),
       ]);
       const another = answer.version !== null && answer.version !== known?.version;
@@ -262,7 +346,7 @@ export class See {
         throw new Failure("no-wasm");
       }
       this.#results.showDeviceStatus("Downloading the model...", "unknown");
-      const model = await latestModel(this.api, this.detectors.chosen, (share) => {
+      const { task, model } = await this.#downloadModel((share) => {
         if (current()) {
           this.#results.showDeviceStatus("Downloading the model...", share);
         }
@@ -277,7 +361,8 @@ export class See {
         return;
       }
       this.#device = device;
-      this.#results.showDeviceStatus(deviceWords(model));
+      this.#deviceTask = task;
+      this.#results.showDeviceStatus(task === this.#task ? deviceWords(model) : substituteWords(this.#task, task));
     } catch (error) {
       if (current()) {
         this.#results.onDevice = false;
@@ -292,6 +377,19 @@ export class See {
     await this.#detect();
   }
 
+  /** Return the selected detector's model, or the small detector's if coco has no version that a browser can run. */
+  async #downloadModel(progress: Progress): Promise<{ task: string; model: StoredModel }> {
+    const task = this.#task;
+    try {
+      return { task, model: await latestModel(this.api, task, progress) };
+    } catch (error) {
+      if (task !== COCO_TASK || failureOf(error).kind !== "model-too-large") {
+        throw error;
+      }
+      return { task: SMALL_TASK, model: await latestModel(this.api, SMALL_TASK, progress) };
+    }
+  }
+
   /** Start a correction with the boxes that are shown. */
   #correct(): void {
     const result = this.#shownResult();
@@ -303,7 +401,7 @@ export class See {
       this.#correcting.start({
         blob: this.#image.blob,
         imageId: this.#serviceResult?.imageId ?? null,
-        task: this.detectors.chosen,
+        task: result.task,
         version: result.version,
         labels: result.labels,
         boxes,
@@ -319,6 +417,7 @@ export class See {
       return this.#deviceResult === null || this.#device === null
         ? null
         : {
+            task: this.#deviceTask,
             detections: this.#deviceResult.detections,
             labels: this.#device.spec.labels,
             version: String(this.#device.version),
@@ -327,6 +426,7 @@ export class See {
     }
     const labels: Labels = this.#labels ?? { names: [], version: "" };
     return {
+      task: this.#task,
       detections: this.#serviceResult?.detections ?? [],
       labels: labels.names,
       version: this.#serviceResult?.version ?? labels.version,
@@ -339,15 +439,11 @@ export class See {
     if (result === null) {
       return;
     }
-    const { detections: chosen, labels, minScore } = result;
+    const { task, version, detections: chosen, labels, minScore } = result;
     if (minScore !== undefined) {
       this.#results.suggestMinScore(minScore);
     }
-    const device =
-      this.#deviceResult === null
-        ? null
-        : relabelled(this.#deviceResult.detections, this.#device?.spec.labels ?? [], this.#labels?.names ?? []);
-    const service = this.#serviceResult?.detections ?? null;
+    this.#results.showDetector({ task, labels: { version, names: labels } });
     const shown = this.#aboveMinScore(chosen);
     this.#stage.draw(shown, labels);
     this.#results.list(shown, chosen.length - shown.length, labels);
@@ -356,13 +452,20 @@ export class See {
       service: this.#serviceResult?.milliseconds ?? null,
       device: this.#deviceResult?.milliseconds ?? null,
     });
-    this.#results.compare(
-      service !== null && device !== null ? agreement(this.#aboveMinScore(service), this.#aboveMinScore(device)) : null,
-      {
-        service: this.#serviceResult?.version ?? null,
-        device: this.#device === null ? null : String(this.#device.version),
-      },
-    );
+    this.#results.compare(this.#describeComparison());
+  }
+
+  /** Return how the results of service and device compare; null unless both have results. */
+  #describeComparison(): string | null {
+    if (this.#serviceResult === null || this.#deviceResult === null || this.#device === null) {
+      return null;
+    }
+    if (this.#deviceTask !== this.#task) {
+      return uncomparedWords(this.#task, this.#deviceTask);
+    }
+    const device = relabelled(this.#deviceResult.detections, this.#device.spec.labels, this.#labels?.names ?? []);
+    const compared = agreement(this.#aboveMinScore(this.#serviceResult.detections), this.#aboveMinScore(device));
+    return agreementWords(compared, { service: this.#serviceResult.version, device: String(this.#device.version) });
   }
 
   #aboveMinScore(detections: readonly Detection[]): readonly Detection[] {

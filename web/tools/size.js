@@ -1,5 +1,5 @@
 // Prints the compressed size of a first visit, as CloudFront serves it, and fails above the limit.
-// The runtime, the console and the models are not included: they are loaded on demand.
+// The runtime, the console, the samples and the models are not included: they are loaded on demand.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 
 const LIMIT = 200_000;
 const DIST = fileURLToPath(new URL("../dist/", import.meta.url));
-const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console)[^/]*$/;
+const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console|sample-)[^/]*$/;
 
 const rows = readdirSync(DIST, { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile())

@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.cli import advice, console
 from edgetrain.cli.interrupts import signals_interrupt
-from edgetrain.cli.options import CloudName
+from edgetrain.cli.options import CloudName, CocoOption, OperatorOption
 from edgetrain.common.application.places import application_dir
 from edgetrain.common.locks import locked
 from edgetrain.deployment.naming import STACK_VARIABLE, prefix_of
@@ -34,12 +34,8 @@ def deploy(
         ),
     ] = None,
     *,
-    operator: Annotated[
-        str | None,
-        typer.Option(
-            metavar="NAME", help="Create this person's account for the web app, as `setup` does.", show_default=False
-        ),
-    ] = None,
+    operator: OperatorOption = None,
+    coco: CocoOption = True,
     settings: Annotated[
         list[str] | None,
         typer.Option(
@@ -84,6 +80,8 @@ def deploy(
     if operator is not None:
         check_name(operator)
         setup_options += ["--operator", operator]
+    if advice.is_typed("coco", context):
+        setup_options.append("--coco" if coco else "--no-coco")
     has_data_dir = advice.is_typed("data_dir", context)
     if destination is None:
         destination = CloudName.LOCAL if has_data_dir or endpoint_of_environment() else CloudName.AWS

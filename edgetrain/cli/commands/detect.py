@@ -8,7 +8,7 @@ import typer
 from edgetrain import limits
 from edgetrain.cli import console
 from edgetrain.cli.numbers import share
-from edgetrain.errors import UsageError
+from edgetrain.errors import RequestRefused, UsageError
 
 if TYPE_CHECKING:
     from PIL import Image
@@ -49,7 +49,13 @@ def detect(
             show_default=False,
         ),
     ] = None,
-    task: Annotated[str, typer.Option("--task", help="The task whose detector to use.")] = "objects",
+    task: Annotated[
+        str,
+        typer.Option(
+            "--task",
+            help="The task whose detector to use. After `edgetrain setup`, `objects` knows 23 classes, and `coco` 80.",
+        ),
+    ] = "objects",
     user: Annotated[
         str | None,
         typer.Option("--user", help="Call the API as this machine user (`edgetrain users add`).", show_default=False),
@@ -72,7 +78,11 @@ def detect(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Detect objects in an image with the deployed API; print them, and draw them with --out."""
+    """Detect objects in an image with a live detector; print them, and draw them with --out.
+
+    Calls the endpoint with your AWS permissions, and does not store the image. With a user or a token, it calls the API instead.
+    """
+    from edgetrain.contracts.detectors import PRETRAINED_TASK
     from edgetrain.inputs.images.decoding import read_image
     from edgetrain.sdk.detection.api_client import DetectionApi, http_send
     from edgetrain.sdk.detection.public import read_image_bytes
@@ -81,8 +91,14 @@ def detect(
         checked_ending(out)
     body = read_image_bytes(image)
     read = read_image(body)
-    api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send())
-    found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
+    if user is None and token is None and api_url is None:
+        try:
+            found = deployment.detect_with_details(body, task, min_score=min_score, max_detections=max_detections)
+        except RequestRefused as error:
+            raise UsageError(str(error)) from error
+    else:
+        api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send(), console.note)
+        found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
         from edgetrain.models.detection.drawing import draw
 
@@ -105,6 +121,8 @@ def detect(
         console.table(("label", "score", *SIDES), rows, right=("score", *SIDES))
     else:
         console.result(f"No objects detected in {image}.")
+        if task == PRETRAINED_TASK and found.model_version in (None, 1):
+            console.note("This detector is small. `--task coco` uses a better one, which `edgetrain setup` adds.")
     if out is not None:
         console.note(f"Image with boxes: {out}")
 

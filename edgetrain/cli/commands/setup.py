@@ -1,12 +1,12 @@
 """`edgetrain setup`: finish a deployment, and print where to continue."""
 
 import json
-from typing import TYPE_CHECKING, Annotated
-
-import typer
+from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
 from edgetrain.cli.commands.status import show_not_deployed
+from edgetrain.cli.options import CocoOption, OperatorOption
+from edgetrain.deployment.naming import LOCAL_SITE
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -15,28 +15,28 @@ if TYPE_CHECKING:
 
 def setup(
     *,
-    operator: Annotated[
-        str | None,
-        typer.Option(
-            metavar="NAME",
-            help="Create this person's account with the operator role, and print its password once.",
-            show_default=False,
-        ),
-    ] = None,
+    operator: OperatorOption = None,
+    coco: CocoOption = True,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Finish a deployment after `cdk deploy`: first detector, sample data, web app and operator.
+    """Finish a deployment after `cdk deploy`: detectors, sample data, web app and operator.
 
     Prints the web app's URL, a link to the state machine, and an input for a first run. Leaves out what is not deployed. It never
     replaces your data, versions or passwords, so you can repeat it; after an upgrade it publishes the new web app.
     """
-    document = deployment.setup(operator)
+    from edgetrain.sdk.models.first_detectors import CocoOutcome
+
+    document = deployment.setup(operator, coco=coco)
     if as_json:
         console.emit(document)
         return
     for title, text in _lines(document).items():
         console.result_with_advice(f"{title + ':':<15}{text}")
+    if (document.web_url or "").startswith(LOCAL_SITE):
+        console.note("Without CloudFront, the web app answers while `edgetrain web serve` runs on this machine.")
+    if document.coco != "failed":  # a failure has been reported already
+        console.note(CocoOutcome(document.coco).describe())
     show_not_deployed(document.not_deployed, is_aws=document.console_url is not None)
     if document.run_input is None:
         console.note("Task digits is in use without imported data, so the sample data were left out.")

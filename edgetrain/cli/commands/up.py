@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.background_coco import start_coco
 from edgetrain.cli.cloud import deploy_application, load_ahead, start_cloud, stop_cloud
 from edgetrain.cli.commands.status import additional_accounts
 from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import CocoOption
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.clouds import locate_data_dir
 
@@ -35,8 +37,9 @@ def up(
     ] = True,
     web: Annotated[
         bool,
-        typer.Option("--web/--no-web", help="Also do what `edgetrain setup` does: detector, sample data and web app."),
+        typer.Option("--web/--no-web", help="Also do what `edgetrain setup` does: detectors, sample data and web app."),
     ] = True,
+    coco: CocoOption = True,
     accounts: Annotated[
         list[str] | None,
         typer.Option(
@@ -67,7 +70,7 @@ def up(
 ) -> None:
     """Start the embedded cloud, deploy the application, and set it up as `edgetrain setup` does.
 
-    Additional accounts that exist start and stop with the cloud.
+    Additional accounts that exist start and stop with the cloud. The detector `coco` is added in the background.
     Ctrl-C stops the cloud. With `--detach`, it runs until `edgetrain down`.
     """
     from edgetrain.deployment.restored_copies import warn_if_restored
@@ -93,8 +96,10 @@ def up(
             _start_accounts(folder, accounts or ())
             context = keeper_context(folder, keeper_account, console.note) if deploy else {}
             stacks = deploy_application(running.endpoint, context=context) if deploy else {}
-            page = set_up(Connection.embedded(running.endpoint), console.note).web_url if deploy and web else None
-            _say(running, stacks, page, as_json=as_json)
+            done = set_up(Connection.embedded(running.endpoint), console.note, coco=False) if deploy and web else None
+            _say(running, stacks, None if done is None else done.web_url, as_json=as_json)
+            if coco and done is not None and done.coco == "skipped":
+                start_coco(folder, report_end=not detach)
             if detach:
                 stopping.pop_all()
                 console.note("It runs until `edgetrain down`.")

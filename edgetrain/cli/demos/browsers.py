@@ -102,7 +102,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
             spread(federation, say)
             hold_out(federation, TASK, HELD_OUT, seed=0)
         with steps.step("Build and publish the web app, and create an account") as say:
-            url = str(set_up(connection, say).web_url)
+            url = str(set_up(connection, say, coco=False).web_url)
             # Easy to type on a phone.
             password = "-".join(["Learn", *(f"{secrets.randbelow(10_000):04}" for _ in range(2))])
             invite(connect_sign_in(connection), PERSON, password=password, groups=[ADMINS])

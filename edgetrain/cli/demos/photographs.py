@@ -1,8 +1,9 @@
-"""Photographs from the package scikit-image, for the demo, the tests and the benchmark."""
+"""Photographs from the package scikit-image and from the web app, for the demo, the tests and the benchmark."""
 
 import io
 from typing import Final
 
+from edgetrain.common.application.files import bundled_file
 from edgetrain.common.installation import install_command
 from edgetrain.errors import ExtraMissing
 
@@ -28,3 +29,8 @@ def photograph(name: str) -> bytes:
     written = io.BytesIO()
     Image.fromarray(getattr(data, name)()).save(written, "JPEG", quality=QUALITY)
     return written.getvalue()
+
+
+def read_sample(name: str) -> bytes:
+    """Return one of the web app's sample photographs as a JPEG file."""
+    return bundled_file(f"web/src/samples/sample-{name}.jpg").read_bytes()

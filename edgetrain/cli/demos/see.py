@@ -4,6 +4,7 @@ import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -13,9 +14,10 @@ from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.browser import PROGRAMS, browser, find_browser, playwright_or_raise
 from edgetrain.cli.demos.federation import CLOUD, deployed_cloud
-from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph, read_sample
 from edgetrain.cli.demos.see_page import signed_in
 from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import CocoOption
 from edgetrain.cli.sharing import until_interrupted
 from edgetrain.cli.steps import Say, Steps
 from edgetrain.errors import Interrupted, ThingNotFound
@@ -34,12 +36,25 @@ PHONE: Final = {"width": 360, "height": 740}
 PATIENCE_MS: Final = 30_000
 
 NEXT: Final = """\
-Try next: a cloud that keeps running, with an account for a person and one for a script:
+Try next: a cloud that keeps running, with an account for the web app:
   edgetrain up --detach
   edgetrain users invite NAME
-  edgetrain users add scanner --scopes detect
-  edgetrain detect image.jpg --out boxes.jpg --user scanner
+  edgetrain detect image.jpg --out boxes.jpg
   edgetrain down"""
+
+
+@dataclass(frozen=True)
+class Scene:
+    """A photograph, the task whose detector gets it, and a label that the detector has to find."""
+
+    name: str
+    task: str
+    expected: str
+
+
+#: A sample of the web app with several objects, as DETR and as the small detector have to recognise it.
+COCO_SCENE: Final = Scene("espresso", "coco", "spoon")
+SMALL_SCENE: Final = Scene("espresso", TASK, "Coffee cup")
 
 
 def demo_see(
@@ -55,18 +70,19 @@ def demo_see(
             show_default="stay in a terminal",
         ),
     ] = None,
+    coco: CocoOption = True,
     as_json: bool,
 ) -> None:
     """Detect objects in photographs, through the API and the web app.
 
-    Starts a separate embedded cloud with sign-in, endpoint, API and web app, sends three photographs to the API, and tries the web app in
+    Starts a separate embedded cloud with sign-in, endpoint, API and web app, sends four photographs to the API, and tries the web app in
     an automated browser. Does not affect a cloud that is already running.
     """
     out.mkdir(parents=True, exist_ok=True)
     stays = sys.stdout.isatty() and not as_json if stay is None else stay
     try:
         with signals_interrupt():
-            seen = demonstrate(out.absolute(), stays=stays)
+            seen = demonstrate(out.absolute(), stays=stays, coco=coco)
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     missed = _missed(seen)
@@ -90,12 +106,13 @@ def _missed(seen: "SeenDocument") -> ThingNotFound | None:
     return ThingNotFound(f"the detector found {' and '.join(wrong)}") if wrong else None
 
 
-def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
+def demonstrate(out: Path, *, stays: bool, coco: bool = True) -> "SeenDocument":
     """Run all steps and write the results to `out`. All processes end with it, also after an error."""
     from edgetrain.sdk.cloud.connection import Connection
-    from edgetrain.sdk.cloud.federation import connect_registry
+    from edgetrain.sdk.cloud.federation import connect
     from edgetrain.sdk.cloud.web_site import publish_site
     from edgetrain.sdk.models.documents import SeenDocument
+    from edgetrain.sdk.models.first_detectors import serve_coco
     from edgetrain.sdk.models.pretrained import import_pretrained
     from edgetrain.sdk.users.accounts import add_machine, invite
     from edgetrain.sdk.users.sign_in import connect_sign_in
@@ -108,9 +125,15 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
     with ExitStack() as running:
         cloud = deployed_cloud(running, steps, out, STACKS, "sign-in, endpoint, API and web site")
         connection = Connection.embedded(cloud.endpoint)
-        with steps.step("Register the pretrained detector as version 1") as say:
-            detector = import_pretrained(connect_registry(connection))
+        with steps.step("Register the pretrained detectors") as say:
+            federation = connect(connection)
+            detector = import_pretrained(federation)
             say(f"{detector.source}, {detector.licence}")
+            outcome = serve_coco(connection, federation, say, is_wanted=coco)
+            if outcome.failure is not None:
+                say(f"continuing with only the small detector: {outcome.failure}")
+        scene = COCO_SCENE if outcome.state == "live" else SMALL_SCENE
+        images[scene.name] = read_sample(scene.name)
         with steps.step("Build and publish the web app") as say:
             url = publish_site(connection, say).url
             say(f"{url}/")
@@ -119,10 +142,10 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
             person = invite(sign_in, PERSON)
             add_machine(sign_in, MACHINE, ("detect",))
             say(f"{PERSON} can sign in to the web app, {MACHINE} can get tokens for the API")
-        with steps.step("Send three photographs to the API") as say:
-            looked = tuple(_look(connection, images, out, say))
+        with steps.step("Send four photographs to the API") as say:
+            looked = tuple(_look(connection, scene, images, out, say))
         with steps.step("Sign in to the web app with a browser, and take an image") as say:
-            screenshots = _browse(program, url, person, images, out, say)
+            screenshots = _browse(program, url, person, scene, images, out, say)
         if stays:
             _stay(url, person)
     shutil.rmtree(out / CLOUD, ignore_errors=True)
@@ -130,7 +153,9 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
     return SeenDocument(photographs=looked, screenshots=screenshots)
 
 
-def _look(connection: "Connection", images: dict[str, bytes], out: Path, say: Say) -> "Iterator[LookedAt]":
+def _look(
+    connection: "Connection", scene: Scene, images: dict[str, bytes], out: Path, say: Say
+) -> "Iterator[LookedAt]":
     """Send each photograph to the API as the machine user, and write it with its boxes to `out`."""
     from edgetrain.inputs.images.decoding import read_image
     from edgetrain.models.detection.drawing import draw
@@ -140,27 +165,34 @@ def _look(connection: "Connection", images: dict[str, bytes], out: Path, say: Sa
     from edgetrain.sdk.users.tokens import fetch_token
 
     url = read_outputs(connection)["ApiUrl"]
-    api = DetectionApi(url, fetch_token(connection, MACHINE), http_send())
-    for name, body in images.items():
+    api = DetectionApi(url, fetch_token(connection, MACHINE), http_send(), say)
+    single_objects = [Scene(name, TASK, label) for name, label in PHOTOGRAPHS.items()]
+    for shown in (*single_objects, scene):
+        name, body = shown.name, images[shown.name]
         read = read_image(body)
-        detections = api.detect(body, read, task=TASK).detections
+        detections = api.detect(body, read, task=shown.task).detections
         (out / f"{name}.jpg").write_bytes(body)
         boxes = out / f"{name}-boxes.jpg"
         draw(read.rgb, detections).save(boxes, "JPEG", quality=92)
         found = ", ".join(f"{detection.label.lower()} {detection.score:.2f}" for detection in detections) or "nothing"
         say(f"{name}: {found}")
-        expected = PHOTOGRAPHS[name]
         yield LookedAt(
             name=name,
-            expected=expected,
-            found=any(detection.label == expected for detection in detections),
+            expected=shown.expected,
+            found=any(detection.label == shown.expected for detection in detections),
             detections=detections,
             out=str(boxes),
         )
 
 
 def _browse(
-    program: str | None, url: str, person: "InvitedDocument", images: dict[str, bytes], out: Path, say: Say
+    program: str | None,
+    url: str,
+    person: "InvitedDocument",
+    scene: Scene,
+    images: dict[str, bytes],
+    out: Path,
+    say: Say,
 ) -> tuple[str, ...]:
     """Use the web app in a browser, print its answers, and return the paths of the screenshots; none without a browser."""
     if program is None:
@@ -172,6 +204,9 @@ def _browse(
     account = (url, person.name, person.password or "", PATIENCE_MS)
     with browser(program, camera=images["astronaut"]) as running:
         with signed_in(running, *account, {**eyes, "viewport": DESKTOP}) as page:
+            page.choose_sample(scene.name)
+            say(f"with a sample, and the detector {scene.task}: {page.wait_until_found()}")
+            kept.append(page.screenshot(out / "page-scene.png"))
             page.use_camera()
             page.take()
             say(f"with the camera, on a desktop: {page.wait_until_found()}")

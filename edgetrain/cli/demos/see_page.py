@@ -37,6 +37,10 @@ class SeePage:
         self.page.locator("#workbench").wait_for()
         self.page.get_by_label("Choose an image").set_input_files(image)
 
+    def choose_sample(self, name: str) -> None:
+        """Choose one of the page's sample photographs."""
+        self.page.get_by_role("group", name="Samples").get_by_role("button", name=name).click()
+
     def use_camera(self) -> None:
         """Open the camera and wait for its image."""
         self.page.get_by_role("button", name="Use the camera").click()

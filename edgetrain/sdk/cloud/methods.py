@@ -63,13 +63,14 @@ class CloudMethods:
         reader = LogReader(connection.client("logs"), groups, since=time.time() - 60 * minutes)
         return follow_logs(reader, interval=self._session.poll_interval) if follow else iter(reader.read())
 
-    def setup(self, operator: str | None = None) -> "SetupDocument":
-        """Finish a deployment: register the first detector, import the sample digits, publish the web app, and invite an operator.
+    def setup(self, operator: str | None = None, *, coco: bool = True) -> "SetupDocument":
+        """Finish a deployment: serve the pretrained detectors, import the sample digits, publish the web app, and invite an operator.
 
         It leaves out what is not deployed, and never replaces data, versions or passwords, so it can be repeated.
 
         Args:
             operator: The name of a person who may manage the deployment in the console. The result has the generated password.
+            coco: Whether DETR is downloaded (167 MB) and served as task `coco`. If that fails, the result has a `coco_failure`.
 
         Raises:
             UsageError: The operator's name is invalid, or belongs to a machine user.
@@ -77,12 +78,12 @@ class CloudMethods:
         """
         from edgetrain.sdk.cloud.setup import set_up
 
-        return set_up(self._session.connection, self._session.reporter.note, operator)
+        return set_up(self._session.connection, self._session.reporter.note, operator, coco=coco)
 
     def doctor(self, on_finding: "Callable[[DoctorFinding], None] | None" = None) -> "DoctorDocument":
         """Use the deployment as its people and devices do, and return whether it is `healthy`, with the `findings` of all checks.
 
-        It deletes the machine user, the device and the image that it needs. The findings contain no account number and no secret.
+        It deletes the machine user, the device, the image and the run that it needs. The findings contain no account number and no secret.
 
         Args:
             on_finding: Is called with each finding as soon as it is known.

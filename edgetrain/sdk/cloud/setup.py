@@ -12,6 +12,7 @@ from edgetrain.sdk.cloud.web_site import Say, publish_site
 from edgetrain.sdk.data.importing import build_first_program, import_task, model_in_use
 from edgetrain.sdk.documents import SetupDocument
 from edgetrain.sdk.fleet.upgrading import sign_earlier_rollouts
+from edgetrain.sdk.models.first_detectors import serve_coco, serve_small_detector
 from edgetrain.sdk.models.pretrained import register_first_detector
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import current_program
@@ -23,15 +24,17 @@ from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.registry import get_task
 
 
-def set_up(connection: Connection, say: Say, operator: str | None = None) -> SetupDocument:
-    """Register the first detector, import the sample data, publish the web app and invite the operator, as far as they are deployed.
+def set_up(connection: Connection, say: Say, operator: str | None = None, *, coco: bool = True) -> SetupDocument:
+    """Serve the pretrained detectors, import the sample data, publish the web app and invite the operator, as far as they are deployed.
 
     Each step can be repeated. The operator is checked first and invited last, so that no other failure loses the password.
+    With `coco`, DETR is downloaded and served as task `coco`. If that fails, the result has the reason.
 
     Raises:
         NotDeployed: there is no federation, or an operator is given and there is no sign-in.
         UsageError: the operator's name is invalid, or belongs to a machine user.
         PackageMissing, NodeMissing, BuildFailed: the detector or the web app cannot be prepared on this machine.
+        PromotionFailed, TransientError: the shared endpoint cannot serve the small detector.
     """
     federation = connect(connection)
     outputs = federation.outputs
@@ -39,9 +42,13 @@ def set_up(connection: Connection, say: Say, operator: str | None = None) -> Set
         sign_in = connect_sign_in(connection)
         users.check_person(sign_in, operator)
     sign_earlier_rollouts(connection, say)
-    registered = objects.TASK in outputs.endpoints and register_first_detector(federation, say)
+    registered = outputs.has_endpoint(objects.TASK) and register_first_detector(federation, say)
     imported = import_sample(federation, say)
     web_url = None if outputs.web_url is None else publish_site(connection, say).url
+    serve_small_detector(connection, federation, say)
+    outcome = serve_coco(connection, federation, say, is_wanted=coco)
+    if outcome.state == "failed":
+        say(outcome.describe())
     return SetupDocument(
         web_url=web_url,
         state_machine_arn=outputs.state_machine_arn,
@@ -50,6 +57,8 @@ def set_up(connection: Connection, say: Say, operator: str | None = None) -> Set
         registered_detector=registered,
         imported_digits=imported,
         not_deployed=list_later_commands(read_stacks(connection)[0]),
+        coco=outcome.state,
+        coco_failure=outcome.failure,
         operator=operator,
         password=None if operator is None else invite_operator(sign_in, operator),
     )

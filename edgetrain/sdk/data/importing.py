@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, nullcontext
 from edgetrain import keys
 from edgetrain.common.reporter import Counter
 from edgetrain.contracts import ProgramPointer, TaskSpec
+from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.datasets.boxes.images import MODEL
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
@@ -18,6 +19,7 @@ from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_first_program, use_program, with_names
 from edgetrain.server.state.current_task import file_of, find_index, read_index, read_program
+from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.workload import count_measurable
 from edgetrain.storage.base import find_record, read_record
 from edgetrain.tasks.base import Task
@@ -25,6 +27,7 @@ from edgetrain.tasks.calls import models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.frozen_cost import find_frozen_cost
 from edgetrain.tasks.partition import Split
+from edgetrain.tasks.pretrained.detr.description import is_detr
 
 Progress = Callable[[str], None]
 
@@ -94,6 +97,7 @@ def import_task(
     else:
         use_first_program(federation.models, program)
     make_current(federation.data, index, replace=replace)
+    _note_pretrained_coco(federation, task.name, progress)
     sizes = {client.client: client.num_examples for client in index.clients}
     return ImportDocument(
         task=task.name,
@@ -150,6 +154,16 @@ def note_model(federation: Federation, task: str, progress: Progress) -> None:
     index = find_index(federation.data, task)
     if index is not None and MODEL_REASON in index.source:
         progress(f"From the import: {index.source[MODEL_REASON]}")
+
+
+def _note_pretrained_coco(federation: Federation, task: str, progress: Progress) -> None:
+    """Point out that the user's task shares its name with the detector of `edgetrain setup`, while that is live."""
+    live = find_live(federation.models, task) if task == COCO_TASK else None
+    if live is not None and is_detr(live):
+        progress(
+            f"Version {live.version} of task {task} is the pretrained detector of `edgetrain setup`. Your versions follow it, "
+            "and it answers until you promote one. To serve both, give your task another name."
+        )
 
 
 def _find_pretrained_version(federation: Federation, task: str, labels: tuple[str, ...]) -> tuple[int, str] | None:

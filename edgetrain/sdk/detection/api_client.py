@@ -10,9 +10,13 @@ from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from edgetrain import limits
 from edgetrain.common.proxies import pools
+from edgetrain.common.reporter import SILENT
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.inputs.images.decoding import DecodedImage
+from edgetrain.sdk.detection.cold_start import ColdStart
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
+from edgetrain.server.state.central.endpoints import SOON
+from edgetrain.server.state.central.promotions import STARTING
 
 CONNECT_SECONDS: Final = 5
 #: Slightly more than the time-out of API Gateway.
@@ -44,11 +48,12 @@ Send = Callable[[str, str, Mapping[str, str], bytes | None], Reply]
 
 @dataclass(frozen=True)
 class DetectionApi:
-    """The deployed API at `url`, called with a bearer token."""
+    """The deployed API at `url`, called with a bearer token. `say` receives a note if the endpoint has to start."""
 
     url: str
     token: str
     send: Send
+    say: Callable[[str], None] = SILENT.note
 
     def detect(
         self,
@@ -109,10 +114,15 @@ class DetectionApi:
         headers = {"Authorization": f"Bearer {self.token}", "Accept": "application/json"}
         if media_type is not None:
             headers["Content-Type"] = media_type
-        reply = self.send(method, self.url.rstrip("/") + path, headers, body)
-        if reply.status != 200:
-            raise self._problem(reply)
-        return reply
+        cold_start = ColdStart(self.say)
+        while True:
+            reply = self.send(method, self.url.rstrip("/") + path, headers, body)
+            if reply.status == 200:
+                return reply
+            is_starting = reply.status == 504 or read_problem(reply.body)[0] in STARTING
+            after = reply.headers.get("retry-after", "")
+            if not (is_starting and cold_start.pause(int(after) if after.isdecimal() else SOON)):
+                raise self._problem(reply)
 
     def _problem(self, reply: Reply) -> ApiRefused | ApiUnavailable:
         _, reason = read_problem(reply.body)

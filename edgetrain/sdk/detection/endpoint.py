@@ -1,17 +1,20 @@
 """Call a task's endpoint directly, with the caller's own AWS permissions."""
 
 from edgetrain import limits
-from edgetrain.errors import UsageError
+from edgetrain.errors import ServiceBusy, UsageError
 from edgetrain.inputs.images.decoding import JPEG, shrink
+from edgetrain.sdk.detection.cold_start import ColdStart
 from edgetrain.sdk.models.at_endpoint import read_served_description
-from edgetrain.sdk.models.documents import DetectedDocument
+from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
 from edgetrain.sdk.models.pretrained import VERSION as FIRST_VERSION
 from edgetrain.sdk.session import Session
+from edgetrain.server.state.central.endpoints import EndpointAnswer
+from edgetrain.server.state.central.promotions import STARTING
 
 
 def detect_at_endpoint(
     session: Session, task: str, body: bytes, min_score: float | None, most: int | None
-) -> tuple[DetectedDocument, ...]:
+) -> DetectionsDocument:
     """Send an image as the API does, and name the detections by the labels of the version that answered.
 
     Raises:
@@ -23,12 +26,36 @@ def detect_at_endpoint(
         raise UsageError(f"min_score is {min_score!r}: expected a number from 0 to 1, such as min_score=0.35")
     if most is not None and not (isinstance(most, int) and 1 <= most <= limits.MAX_DETECTIONS):
         raise UsageError(f"max_detections is {most!r}: expected 1 to {limits.MAX_DETECTIONS}, such as max_detections=5")
-    answer = session.endpoints.detect(task, shrink(body).body, JPEG, min_score=min_score, max_detections=most)
+    image = shrink(body)
+    answer = _detect_when_ready(session, task, image.body, min_score, most)
     spec = read_served_description(session.federation.models, task, int(answer.version or FIRST_VERSION))
     edges = ("xmin", "ymin", "xmax", "ymax")
-    return tuple(
+    detections = tuple(
         DetectedDocument(
             label_index=int(label), label=spec.labels[int(label)], score=score, **dict(zip(edges, box, strict=True))
         )
         for label, score, *box in answer.rows
     )
+    return DetectionsDocument(
+        task=task,
+        model_version=None if answer.version is None else int(answer.version),
+        picture_id=None,
+        width=image.width,
+        height=image.height,
+        detections=detections,
+        out=None,
+        notes=answer.notes or None,
+    )
+
+
+def _detect_when_ready(
+    session: Session, task: str, jpeg: bytes, min_score: float | None, most: int | None
+) -> EndpointAnswer:
+    """Return the endpoint's answer, and retry while it is starting."""
+    cold_start = ColdStart(session.reporter.note)
+    while True:
+        try:
+            return session.endpoints.detect(task, jpeg, JPEG, min_score=min_score, max_detections=most)
+        except ServiceBusy as error:
+            if not (error.code in STARTING and cold_start.pause(error.retry_after)):
+                raise

@@ -15,8 +15,10 @@ from edgetrain.tasks.pretrained.detr import description as detr
 from edgetrain.tasks.pretrained.detr.conversion import convert, decoder_of
 
 
-def detr_files(say: Callable[[str], None]) -> dict[str, bytes]:
+def detr_files(say: Callable[[str], None], task: str = objects.TASK, *, fail_fast: bool = False) -> dict[str, bytes]:
     """Return name -> bytes of `model.tflite`, `detector.json` and `LICENSE`. `say` receives a line for each slow step.
+
+    `detector.json` names `task`. For `fail_fast`, see `HubWeights.read`.
 
     Raises:
         PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
@@ -26,24 +28,24 @@ def detr_files(say: Callable[[str], None]) -> dict[str, bytes]:
     cached = folder / keys.MODEL_FILE
     model = cached.read_bytes() if cached.is_file() else b""
     if hashlib.sha256(model).hexdigest() != detr.MODEL_SHA256:
-        weights = load(detr.WEIGHTS.read(say))
+        weights = load(detr.WEIGHTS.read(say, fail_fast=fail_fast))
         say(f"converting {detr.WEIGHTS.repository} to LiteRT")
         model = convert(weights, detr.INPUT, detr.CATEGORIES)
     files = {
         keys.MODEL_FILE: model,
-        keys.DETECTOR_FILE: (_spec().model_dump_json(indent=2) + "\n").encode(),
+        keys.DETECTOR_FILE: _encode_spec(objects.TASK),
         keys.LICENSE_FILE: detr.NOTICE.encode() + bundled_file("LICENSE").read_bytes(),
     }
     for name, body in files.items():
         file = folder / name
         if not file.is_file() or file.read_bytes() != body:
             replace_file(file, body)
-    return files
+    return files | {keys.DETECTOR_FILE: _encode_spec(task)}
 
 
-def _spec() -> DetectorSpec:
-    return DetectorSpec(
-        task=objects.TASK,
+def _encode_spec(task: str) -> bytes:
+    spec = DetectorSpec(
+        task=task,
         title=detr.TITLE,
         labels=detr.LABELS,
         input=detr.INPUT,
@@ -52,3 +54,4 @@ def _spec() -> DetectorSpec:
         iou=detr.IOU,
         max_detections=limits.MAX_DETECTIONS,
     )
+    return (spec.model_dump_json(indent=2) + "\n").encode()

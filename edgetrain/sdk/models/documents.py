@@ -106,9 +106,7 @@ class DetectionsDocument(Document):
 
     task: str
     model_version: int | None = Field(description="Model version of the endpoint.")
-    picture_id: str | None = Field(
-        description="Id of the image, which is stored for a day; null if images are not stored."
-    )
+    picture_id: str | None = Field(description="Id of the image, which is stored for a day; null if it is not stored.")
     width: int = Field(description="Width of the upright image in pixels.")
     height: int
     detections: tuple[DetectedDocument, ...] = Field(description="Best first.")

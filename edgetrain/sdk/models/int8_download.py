@@ -19,6 +19,7 @@ from edgetrain.sdk.models.int8_images import Images, fetch_imported_images, own_
 from edgetrain.sdk.models.registry import describe_local_files, fetch_version_files, write_folder
 from edgetrain.sdk.runs.personal_models import files_of_client
 from edgetrain.tasks.export.int8.conversion import convertible, to_int8
+from edgetrain.tasks.pretrained.detr import description as detr
 
 #: The version's files that are needed, or passed on.
 FILES: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.LICENSE_FILE, keys.REFERENCE_FILE)
@@ -83,7 +84,7 @@ def _check_detector(manifest: Manifest) -> None:
         raise UsageError(
             f"the format int8 is for detectors with a {keys.MODEL_FILE}, and {name} is not one: download it in another format"
         )
-    if manifest.task == PRETRAINED_TASK:
+    if manifest.task == PRETRAINED_TASK or detr.is_detr(manifest):
         raise UsageError(
             f"the format int8 is for trained detectors, and {name} is pretrained: train one with `edgetrain train --task detection`"
         )

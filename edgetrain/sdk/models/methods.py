@@ -10,7 +10,7 @@ from edgetrain.sdk.session import Session
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
-    from edgetrain.sdk.models.documents import DetectedDocument
+    from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
     from edgetrain.sdk.models.predictions import Predictions
 
 
@@ -25,10 +25,11 @@ class PredictionMethods:
         """Return the objects that a task's live version finds in an image, best first.
 
         This calls the endpoint with your AWS permissions, so it needs no user of the API, and the image is not stored.
+        It waits up to three minutes for an endpoint that is starting.
 
         Args:
             image: A JPEG or PNG file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
-            task: A detector with a live version.
+            task: A detector with a live version. After `setup`, `coco` knows 80 classes.
             min_score: The lowest score to report, from 0 to 1. Default: the version's.
             max_detections: The most objects to report.
 
@@ -37,6 +38,12 @@ class PredictionMethods:
             RequestRefused: No version has been promoted, or the task is not a detector.
             PictureInvalid: The image cannot be read.
         """
+        return self.detect_with_details(image, task, min_score=min_score, max_detections=max_detections).detections
+
+    def detect_with_details(
+        self, image: Any, task: str = "objects", *, min_score: float | None = None, max_detections: int | None = None
+    ) -> "DetectionsDocument":
+        """Do what `detect` does, and return the `detections` with the `model_version`, the image's size, and `notes` on outliers."""
         from edgetrain.sdk.detection.endpoint import detect_at_endpoint
         from edgetrain.sdk.detection.public import read_image_bytes
 

@@ -1,4 +1,4 @@
-"""Registers the pretrained detectors as versions of task `objects`: the small one as version 1, DETR as a later one."""
+"""Registers the pretrained detectors: the small one as version 1 of task `objects`, and DETR as a version of a given task."""
 
 import hashlib
 import time
@@ -38,33 +38,36 @@ def import_pretrained(
     files = load()
     if registry.state_table.claim_version(objects.TASK, objects.SOURCE) != VERSION:
         raise _make_version_taken_error("another run has claimed it")
-    return _publish(registry.models, VERSION, files, objects.LINEAGE, objects.GOLDEN, clock)
+    return _publish(registry.models, objects.TASK, VERSION, files, objects.LINEAGE, objects.GOLDEN, clock)
 
 
-def import_detr(federation: Federation, load: Load, *, clock: Callable[[], float] = time.time) -> PretrainedDocument:
-    """Register DETR as the next version of task `objects`, unless it is registered.
+def import_detr(
+    federation: Federation, load: Load, *, task: str = objects.TASK, clock: Callable[[], float] = time.time
+) -> PretrainedDocument:
+    """Register DETR as the next version of a task, unless it is registered.
 
-    If the task has no version yet, the small detector is registered first: the endpoint serves it as version 1.
+    If the task is `objects` and has no version yet, the small detector is registered first: the endpoint serves it as version 1.
 
     Raises:
         PackageMissing: the files of one of the two are not available.
         DataInvalid: a stored file has other content.
     """
-    versions = list(list_models(federation, objects.TASK))
+    versions = list(list_models(federation, task))
     for manifest in versions:
-        if manifest.lineage.get("source") == detr.SOURCE:
+        if detr.is_detr(manifest):
             return _document(manifest, imported=False)
     files = load()
-    if not versions:
+    if task == objects.TASK and not versions:
         import_pretrained(federation, clock=clock)
     # Imports of the same bytes get the same number, so an interrupted one is continued, and concurrent ones write the same files.
     digest = hashlib.sha256(b"".join(files[name] for name in sorted(files))).hexdigest()
-    version = federation.state_table.claim_version(objects.TASK, f"{detr.SOURCE}#{digest}")
-    return _publish(federation.models, version, files, detr.LINEAGE, detr.GOLDEN, clock)
+    version = federation.state_table.claim_version(task, f"{detr.SOURCE}#{digest}")
+    return _publish(federation.models, task, version, files, detr.LINEAGE, detr.GOLDEN, clock)
 
 
 def _publish(
     models: ObjectStore,
+    task: str,
     version: int,
     files: Mapping[str, bytes],
     lineage: Mapping[str, Any],
@@ -74,15 +77,15 @@ def _publish(
     """Store the files and the test image of a version. The manifest is written last."""
     bodies = sorted({**files, keys.GOLDEN_FILE: objects.golden_image()}.items())
     manifest = Manifest(
-        task=objects.TASK,
+        task=task,
         version=version,
-        files=tuple(_store(models, version, name, body, lineage["source"]) for name, body in bodies),
+        files=tuple(_store(models, task, version, name, body, lineage["source"]) for name, body in bodies),
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         metrics={},
         lineage=dict(lineage),
         golden=golden,
     )
-    return _document(write_record(models, _manifest_key(version), manifest), imported=True)
+    return _document(write_record(models, _manifest_key(task, version), manifest), imported=True)
 
 
 def _find_first_manifest(models: ObjectStore) -> Manifest | None:
@@ -91,7 +94,7 @@ def _find_first_manifest(models: ObjectStore) -> Manifest | None:
     Raises:
         UsageError: version 1 is another model.
     """
-    manifest = find_record(models, _manifest_key(VERSION), Manifest)
+    manifest = find_record(models, _manifest_key(objects.TASK, VERSION), Manifest)
     if manifest is None:
         return None
     if manifest.lineage.get("source") != objects.SOURCE:
@@ -109,12 +112,12 @@ def _make_version_taken_error(why: str) -> UsageError:
     )
 
 
-def _manifest_key(version: int) -> str:
-    return keys.model_file(objects.TASK, version, keys.MANIFEST_FILE)
+def _manifest_key(task: str, version: int) -> str:
+    return keys.model_file(task, version, keys.MANIFEST_FILE)
 
 
-def _store(models: ObjectStore, version: int, name: str, body: bytes, source: str) -> FileEntry:
-    key = keys.model_file(objects.TASK, version, name)
+def _store(models: ObjectStore, task: str, version: int, name: str, body: bytes, source: str) -> FileEntry:
+    key = keys.model_file(task, version, name)
     if not models.put_once(key, body).created and models.get(key) != body:
         raise DataInvalid(f"{key} has unexpected content: it differs from the file in {source}")
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
@@ -125,7 +128,7 @@ def _document(manifest: Manifest, *, imported: bool) -> PretrainedDocument:
         task=manifest.task,
         version=manifest.version,
         imported=imported,
-        manifest_key=_manifest_key(manifest.version),
+        manifest_key=_manifest_key(manifest.task, manifest.version),
         source=manifest.lineage["source"],
         licence=manifest.lineage["licence"],
         files=manifest.files,

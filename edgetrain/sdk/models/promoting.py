@@ -21,16 +21,22 @@ class Promoted:
 
 
 def promote(
-    promotions: Promotions, endpoints: SageMakerEndpoints, manifest: Manifest, models: ObjectStore, progress: Progress
+    promotions: Promotions,
+    endpoints: SageMakerEndpoints,
+    manifest: Manifest,
+    models: ObjectStore,
+    progress: Progress,
+    *,
+    replace: bool = True,
 ) -> Promoted:
-    """Test a version at its endpoint, and make it the live one.
+    """Test a version at its endpoint, and make it the live one. Without `replace`, it must be the task's first promotion.
 
     Raises:
         ModelNotFound: endpoints cannot run the version.
         PromotionFailed: it has failed its self-test, or another promotion is in progress; the previous version stays live.
         TransientError: the endpoint did not answer.
     """
-    before = promotions.standing(manifest.task)
+    before = promotions.standing(manifest.task) if replace else None
     progress(f"testing {manifest.task} version {manifest.version} at the endpoint")
     promotions.test(endpoints, manifest)
     refuse_deleted_version(models.get, manifest.task, manifest.version)  # the test may have taken minutes

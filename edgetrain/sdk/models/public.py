@@ -250,7 +250,7 @@ class Models:
         outputs, models = session.federation.outputs, session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
-                "the endpoints are of an earlier release, and would not notice a promotion: run `edgetrain up` or `cdk deploy --all` first"
+                "the endpoints are of an earlier release, and would not notice a promotion: run `edgetrain up` or `edgetrain deploy` first"
             )
         if outputs.shared_endpoint is None:
             raise NotDeployed(

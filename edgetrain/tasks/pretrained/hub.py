@@ -37,16 +37,17 @@ class HubWeights:
         """Return where the file is in the folder that `FOLDER_VARIABLE` names."""
         return f"{self.name}/{WEIGHTS_FILE}"
 
-    def read(self, say: Callable[[str], None]) -> bytes:
+    def read(self, say: Callable[[str], None], *, fail_fast: bool = False) -> bytes:
         """Return the file's bytes: from the user's folder, from Edgetrain's cache, or through the hub's client and its cache.
 
-        `say` receives a line before a download.
+        `say` receives a line before a download. The client retries a hub that hangs for minutes. With `fail_fast`, the hub
+        has to answer a first request within the client's time-out, `HF_HUB_ETAG_TIMEOUT`.
 
         Raises:
             HubUnavailable: the download failed.
             PackageMissing: the user's folder lacks the file, or it has other bytes than the published one.
         """
-        file = self._find(say)
+        file = self._find(say, fail_fast=fail_fast)
         try:
             body = file.read_bytes()
         except OSError as error:
@@ -62,20 +63,23 @@ class HubWeights:
             )
         return body
 
-    def _find(self, say: Callable[[str], None]) -> Path:
+    def _find(self, say: Callable[[str], None], *, fail_fast: bool) -> Path:
         if folder := os.environ.get(FOLDER_VARIABLE):
             return from_home(folder) / self.path
         own = writable_folder(self.name) / WEIGHTS_FILE
-        return own if own.exists() else self._download(own, say)
+        return own if own.exists() else self._download(own, say, fail_fast=fail_fast)
 
-    def _download(self, instead: Path, say: Callable[[str], None]) -> Path:
-        from huggingface_hub import hf_hub_download, try_to_load_from_cache
+    def _download(self, instead: Path, say: Callable[[str], None], *, fail_fast: bool) -> Path:
+        from huggingface_hub import constants, get_hf_file_metadata, hf_hub_download, hf_hub_url, try_to_load_from_cache
 
         cached = try_to_load_from_cache(self.repository, WEIGHTS_FILE, revision=self.revision)
         if isinstance(cached, str):
             return Path(cached)
         say(f"downloading {self.repository} ({self.size / 1e6:.0f} MB) from the Hugging Face hub")
         try:
+            if fail_fast:
+                url = hf_hub_url(self.repository, WEIGHTS_FILE, revision=self.revision)
+                get_hf_file_metadata(url, timeout=constants.HF_HUB_ETAG_TIMEOUT)
             return Path(hf_hub_download(self.repository, WEIGHTS_FILE, revision=self.revision))
         # The client passes on the errors of its HTTP libraries, which differ between its releases.
         except Exception as error:

@@ -21,11 +21,16 @@ class Hub:
     def install(self, monkeypatch: pytest.MonkeyPatch) -> "Hub":
         monkeypatch.setattr(huggingface_hub, "hf_hub_download", self.download)
         monkeypatch.setattr(huggingface_hub, "try_to_load_from_cache", self.cached)
+        monkeypatch.setattr(huggingface_hub, "get_hf_file_metadata", self.describe)
         monkeypatch.delenv(FOLDER_VARIABLE, raising=False)
         return self
 
     def cached(self, repository, name, *, revision):
         return str(self.file) if self.file.exists() else None
+
+    def describe(self, url, *, timeout):
+        if self.body is None:
+            raise TimeoutError("no answer")
 
     def download(self, repository, name, *, revision):
         self.asked.append((repository, name, revision))

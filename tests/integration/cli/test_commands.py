@@ -162,3 +162,5 @@ def test_an_image_is_sent_by_a_machine_user_and_drawn(shell, tmp_path):
     assert [detection["label"] for detection in result["detections"]] == [photographs.PHOTOGRAPHS["coffee"]]
     assert (result["model_version"], result["out"]) == (1, str(drawn))
     assert read_image(drawn.read_bytes()).rgb.shape == (result["height"], result["width"], 3)
+    by_operator = shell.json("detect", str(photograph), "--out", str(drawn))
+    assert by_operator == result | {"picture_id": None}

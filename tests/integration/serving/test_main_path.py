@@ -31,7 +31,7 @@ def deployment(cloud) -> Deployment:
     if cloud.federation.outputs.shared_endpoint is None:
         pytest.skip("the deployment has no endpoints")
     made = Deployment(lambda: cloud.connection, SILENT)
-    made.setup()
+    made.setup(coco=False)
     return made
 
 
@@ -118,7 +118,7 @@ def test_a_device_trains_and_then_runs_the_version_that_is_rolled_out(cloud, tmp
 
 @pytest.mark.account("The README's path: `edgetrain doctor --deployed`")
 def test_the_doctor_finds_no_fault(cloud, record_property):
-    Deployment(lambda: cloud.connection, SILENT).setup()
+    Deployment(lambda: cloud.connection, SILENT).setup(coco=False)
     started = time.monotonic()
     findings = json.loads(edgetrain(cloud, "doctor", "--deployed", "--json"))["findings"]
     record_property("measured", f"{len(findings)} checks in {time.monotonic() - started:.0f} s")

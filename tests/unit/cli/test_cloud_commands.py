@@ -35,9 +35,10 @@ def cloud(process, tmp_path, monkeypatch):
 def _set_up(process, monkeypatch):
     """Replace the steps of `up` after the deployment."""
 
-    def set_up(cloud, _say):
+    def set_up(cloud, _say, *, coco):
+        assert not coco, "`up` does not wait for the download"
         process.events.append(f"set up {cloud.endpoint}")
-        return SimpleNamespace(web_url=WEB)
+        return SimpleNamespace(web_url=WEB, coco="skipped")
 
     monkeypatch.setattr("edgetrain.sdk.cloud.setup.set_up", set_up)
 
@@ -70,6 +71,17 @@ def test_up_detached_deploys_and_stays(edgetrain_, process, deployment):
     assert "synthesising" in outcome.stderr
 
 
+@pytest.mark.parametrize(
+    ("words", "is_started"), [((), True), (("--no-coco",), False), (("--no-web",), False), (("--no-deploy",), False)]
+)
+def test_up_adds_coco_in_the_background(edgetrain_, process, deployment, monkeypatch, words, is_started):
+    folders = []
+    monkeypatch.delenv("EDGETRAIN_COCO")
+    monkeypatch.setattr("edgetrain.cli.commands.up.start_coco", lambda folder, report_end: folders.append(folder))
+    assert edgetrain_("up", "--detach", *words).code == 0
+    assert folders == (list(process.running) if is_started else [])
+
+
 def test_up_with_the_quota_of_a_new_account(edgetrain_, process, deployment):
     assert edgetrain_("up", "--detach", "--lambda-concurrency", "10").code == 0
     assert [cloud.lambda_concurrency for cloud in process.running.values()] == [10]
@@ -98,7 +110,7 @@ def test_up_without_the_web_app(edgetrain_, process, deployment):
 
 
 def test_a_web_app_that_does_not_build_leaves_no_cloud(edgetrain_, process, deployment, monkeypatch):
-    def fails(_cloud, _say):
+    def fails(_cloud, _say, *, coco):
         raise BuildFailed("the web app does not build: no")
 
     monkeypatch.setattr("edgetrain.sdk.cloud.setup.set_up", fails)

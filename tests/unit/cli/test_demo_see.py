@@ -15,8 +15,9 @@ from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from edgetrain.common.installation import install_command
 from edgetrain.errors import DeploymentFailed
 from edgetrain.sdk.detection.api_client import Reply
+from edgetrain.sdk.models.first_detectors import CocoOutcome
 
-LABELS = ["Person", "Cat", "Coffee cup"]
+LABELS = ["Person", "Cat", "Coffee cup", "Coffee cup", "spoon"]
 
 
 class Playing:
@@ -26,12 +27,18 @@ class Playing:
         self.process, self.deployment = process, deployment
         self.sees = list(range(len(LABELS)))
         self.asked = 0
+        self.tasks = []
+        self.coco = CocoOutcome("live")
+
+    def serve_coco(self, *_, is_wanted):
+        return self.coco if is_wanted else CocoOutcome("skipped")
 
     def send(self, method, url, headers, body):
         assert headers["Authorization"] == "Bearer token"
         if method == "GET":
             return Reply(200, {}, json.dumps({"task": "objects", "version": 1, "labels": LABELS}).encode())
         label = self.sees[self.asked]
+        self.tasks.append(url.partition("task=")[2])
         self.asked += 1
         row = [label, 0.75, 0.1, 0.1, 0.9, 0.9]
         return Reply(200, {"x-model-version": "1"}, json.dumps([{"prediction": [row]}]).encode())
@@ -41,7 +48,8 @@ class Playing:
 def playing(process, deployment, monkeypatch):
     made = Playing(process, deployment)
     replaced = {
-        "edgetrain.sdk.cloud.federation.connect_registry": lambda _connection: None,
+        "edgetrain.sdk.cloud.federation.connect": lambda _connection: None,
+        "edgetrain.sdk.models.first_detectors.serve_coco": made.serve_coco,
         "edgetrain.sdk.models.pretrained.import_pretrained": lambda _registry: SimpleNamespace(
             source="npm:x", licence="A"
         ),
@@ -74,6 +82,20 @@ def test_the_whole_demonstration(edgetrain_, playing, tmp_path):
     assert "edgetrain users invite NAME" in outcome.stdout.split("Try next")[1]
 
 
+def test_coco_gets_the_scene(edgetrain_, playing, tmp_path):
+    playing.sees = [0, 1, 2, 4]
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path), "--coco")
+    assert (outcome.code, playing.tasks) == (0, ["objects", "objects", "objects", "coco"])
+    assert "espresso: spoon" in outcome.stderr
+
+
+def test_without_the_hub_the_small_detector_gets_a_scene(edgetrain_, playing, tmp_path):
+    playing.coco = CocoOutcome("failed", "no hub")
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path), "--coco")
+    assert (outcome.code, playing.tasks) == (0, ["objects"] * 4)
+    assert "only the small detector: no hub" in outcome.stderr
+
+
 def test_without_a_browser_it_explains_how_to_see_the_page(edgetrain_, playing, tmp_path):
     outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert "no browser found (chromium, chromium-browser, google-chrome)" in outcome.stderr
@@ -83,13 +105,15 @@ def test_without_a_browser_it_explains_how_to_see_the_page(edgetrain_, playing, 
 def test_the_document_has_the_detections(edgetrain_, playing, tmp_path):
     outcome = edgetrain_("demo", "see", "--out", str(tmp_path), "--json")
     seen = {photograph["name"]: photograph for photograph in outcome.document["photographs"]}
-    assert {name: photograph["expected"] for name, photograph in seen.items()} == PHOTOGRAPHS
-    assert [photograph["found"] for photograph in seen.values()] == [True] * 3
+    assert {name: photograph["expected"] for name, photograph in seen.items()} == PHOTOGRAPHS | {
+        "espresso": "Coffee cup"
+    }
+    assert [photograph["found"] for photograph in seen.values()] == [True] * 4
     assert outcome.document["screenshots"] == []
 
 
 def test_what_is_not_found_is_a_failure_with_everything_kept(edgetrain_, playing, tmp_path):
-    playing.sees = [0, 0, 0]
+    playing.sees = [0, 0, 0, 3]
     outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert (outcome.code, outcome.sentence) == (1, "the detector found no cat in chelsea and no coffee cup in coffee")
     assert (tmp_path / "coffee-boxes.jpg").exists()
@@ -97,7 +121,7 @@ def test_what_is_not_found_is_a_failure_with_everything_kept(edgetrain_, playing
     again = edgetrain_("demo", "see", "--out", str(tmp_path), "--json")
     assert (again.code, [photograph["found"] for photograph in again.document["photographs"]]) == (
         1,
-        [True, False, False],
+        [True, False, False, True],
     )
     assert playing.process.running == {}
 

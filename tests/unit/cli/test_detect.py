@@ -1,5 +1,8 @@
 """`edgetrain detect`."""
 
+from dataclasses import replace
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 from PIL import Image, ImageDraw, ImageFont
@@ -7,9 +10,14 @@ from PIL import Image, ImageDraw, ImageFont
 import edgetrain.sdk.cloud.outputs
 import edgetrain.sdk.detection.api_client
 import edgetrain.sdk.users.tokens
-from edgetrain.errors import ApiUnavailable
+from edgetrain import keys
+from edgetrain.errors import ApiUnavailable, ServiceBusy
 from edgetrain.models.detection import drawing
+from edgetrain.sdk.detection import cold_start
+from edgetrain.sdk.models.converted_detr import _encode_spec
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
+from edgetrain.sdk.session import Session
+from edgetrain.server.state.central.endpoints import EndpointAnswer, not_promoted
 from tests.helpers.fakes.detections import FakeApi
 from tests.helpers.fakes.images import exif, file_of, gradient, jpeg
 
@@ -114,6 +122,90 @@ def test_a_drawing_that_cannot_be_written(edgetrain_, api, image, tmp_path):
     outcome = edgetrain_("detect", image, "--out", str(tmp_path / "no" / "folder.jpg"))
     assert outcome.code == 2
     assert "cannot be written" in outcome.sentence
+
+
+@pytest.mark.parametrize(("task", "is_named"), [("objects", True), ("coco", False)])
+def test_an_empty_result_of_the_small_detector_names_coco(edgetrain_, api, image, task, is_named):
+    api.replies[:] = [(200, [{"prediction": []}], {"x-model-version": "1"})]
+    assert ("--task coco" in edgetrain_("detect", image, "--task", task).stderr) == is_named
+
+
+# --- cold starts, and the operator's own permissions
+
+
+@pytest.fixture
+def pauses(monkeypatch):
+    """Replace the clock by one that advances only in pauses, and return those."""
+    made = []
+    monkeypatch.setattr(cold_start, "sleep", made.append)
+    monkeypatch.setattr(cold_start, "monotonic", lambda: sum(made))
+    return made
+
+
+def refusal(code):
+    return 503, {"error": {"code": code, "message": "not now"}}, {"retry-after": "50"}
+
+
+def test_the_api_is_asked_until_the_endpoint_has_started(edgetrain_, api, image, pauses):
+    api.replies[:0] = [refusal("too_slow"), (504, b""), refusal("endpoint_busy")]
+    outcome = edgetrain_("detect", image)
+    assert (outcome.code, pauses, outcome.stderr.count("is starting")) == (0, [50, 2, 50], 1)
+
+
+@pytest.mark.parametrize(("code", "requests"), [("endpoint_busy", 4), ("endpoint_failed", 1)])
+def test_the_retries_end(edgetrain_, api, image, pauses, code, requests):
+    api.replies[:] = [refusal(code)] * 9
+    assert (edgetrain_("detect", image).code, len(api.asked)) == (1, requests)
+
+
+@pytest.fixture
+def endpoint(federation, monkeypatch):
+    """Serve version 3 of task coco. The endpoint first raises its `errors`."""
+
+    def detect(task, _image, _type, **settings):
+        made.asked.append((task, settings))
+        if made.errors:
+            raise made.errors.pop(0)
+        return EndpointAnswer([CAT], "3", ("too dark",))
+
+    made = SimpleNamespace(detect=detect, errors=[], asked=[])
+    federation.models.put(keys.model_file("coco", 3, keys.DETECTOR_FILE), _encode_spec("coco"))
+    served = replace(federation, outputs=replace(federation.outputs, shared_endpoint="shared"))
+    monkeypatch.setattr(Session, "federation", served)
+    monkeypatch.setattr(Session, "endpoints", made)
+    return made
+
+
+def test_without_a_token_the_endpoint_is_called(edgetrain_, endpoint, pauses, tmp_path):
+    (large := tmp_path / "large.jpg").write_bytes(jpeg(1200, 90, exif=exif(6)))
+    endpoint.errors.append(ServiceBusy("starting", code="too_slow"))
+    words = ("--task", "coco", "--min-score", "0.6", "--max-detections", "7", "--json")
+    assert DetectionsDocument.model_validate(edgetrain_("detect", str(large), *words).document) == DetectionsDocument(
+        task="coco",
+        model_version=3,
+        picture_id=None,
+        width=90,
+        height=1200,
+        detections=(detected(0, *CAT[2:], score=0.9, label="person"),),
+        out=None,
+        notes=("too dark",),
+    )
+    assert endpoint.asked == [("coco", {"min_score": 0.6, "max_detections": 7})] * 2
+
+
+@pytest.mark.parametrize(
+    ("error", "code", "words"),
+    [(not_promoted("coco"), 2, "`edgetrain setup`"), (ServiceBusy("broken", code="endpoint_failed"), 1, "broken")],
+)
+def test_an_endpoint_that_cannot_answer(edgetrain_, endpoint, image, error, code, words):
+    endpoint.errors.append(error)
+    outcome = edgetrain_("detect", image, "--task", "coco")
+    assert outcome.code == code
+    assert words in outcome.sentence
+
+
+def test_a_deployment_without_endpoints(edgetrain_, federation, image):
+    assert "has no endpoint in this cloud" in edgetrain_("detect", image).sentence
 
 
 # --- drawing boxes

@@ -163,7 +163,7 @@ def test_a_folder_without_a_page(tmp_path):
         read_bundle(tmp_path, {})
 
 
-@pytest.mark.parametrize("missing", ["WebUrl", "WebBucket", "DistributionId", "SignInUrl", "WebClientId"])
+@pytest.mark.parametrize("missing", ["WebUrl", "WebBucket", "SignInUrl", "WebClientId"])
 def test_a_site_that_is_not_all_deployed(missing):
     flat = {name: value for name, value in FLAT.items() if name != missing}
     with pytest.raises(NotDeployed, match=missing):

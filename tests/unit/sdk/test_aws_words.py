@@ -237,7 +237,12 @@ class Functions:
     def get_function_configuration(self, *, FunctionName):  # noqa: N803
         given = {"LoggingConfig": {"LogGroup": "/given"}} if FunctionName == "train" else {}
         state = {"train": "TrainClient", "start": "StartRun"}.get(FunctionName)
-        return {"FunctionName": FunctionName, "Description": f"Edgetrain: state {state}" if state else "", **given}
+        return {
+            "FunctionName": FunctionName,
+            "LastModified": "",
+            "Description": f"Edgetrain: state {state}" if state else "",
+            **given,
+        }
 
 
 def resource(logical, physical, kind="AWS::Lambda::Function", status="CREATE_COMPLETE"):

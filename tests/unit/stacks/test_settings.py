@@ -51,7 +51,7 @@ def test_the_cdks_own_keys_are_ignored() -> None:
     [
         ({"alarm_emial": "a@b.example"}, "-c alarm_emial: there is no such setting: did you mean alarm_email?"),
         ({"serverless-memory": 1024}, "did you mean serverless_memory?"),
-        ({"colour": "red"}, "-c colour: there is no such setting: expected one of alarm_email, alarm_topic_arn,"),
+        ({"hue": "red"}, "-c hue: there is no such setting: expected one of alarm_email, alarm_topic_arn,"),
     ],
 )
 def test_a_key_with_a_typing_mistake(context: dict[str, Any], sentence: str) -> None:

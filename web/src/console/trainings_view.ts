@@ -61,7 +61,7 @@ export async function showTrainings(screen: Screen): Promise<void> {
   const about = "A central training uses all imported data on one machine. Start one with ";
   const none = [
     "There are no trainings yet. If central training is not deployed, add it with ",
-    code("npx cdk deploy EdgetrainCentral"),
+    code("edgetrain deploy EdgetrainCentral"),
     ".",
   ];
   screen.show(

@@ -42,6 +42,10 @@ export class Correcting {
     button("cancel").addEventListener("click", () => this.#end(null));
   }
 
+  get isOpen(): boolean {
+    return this.#subject !== null;
+  }
+
   start(subject: Subject): void {
     this.#subject = subject;
     this.#editor.start(subject.boxes, subject.labels);

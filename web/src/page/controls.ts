@@ -1,8 +1,9 @@
-/** The controls below the image: camera, file and detector. */
+/** The controls below the image: camera, file, samples and detector. */
 
 import type { CameraChoice } from "../camera";
 import type { Detector } from "../detectors";
-import { block, button, element, input } from "./elements";
+import { SAMPLES, type Sample } from "../samples/samples";
+import { block, button, element, input, make } from "./elements";
 import { detectorWords } from "./words";
 
 export interface Actions {
@@ -11,6 +12,7 @@ export interface Actions {
   close(): void;
   take(): void;
   file(file: File): void;
+  sample(sample: Sample): void;
   /** Switch to the detector of this task. */
   detector(task: string): void;
 }
@@ -32,6 +34,9 @@ export class Controls {
     this.#close.addEventListener("click", () => actions.close());
     this.#cameras.addEventListener("change", () => actions.open(this.#cameras.value));
     this.#detectors.addEventListener("change", () => actions.detector(this.#detectors.value));
+    for (const sample of SAMPLES) {
+      block("samples").append(make("button", { type: "button", onclick: () => actions.sample(sample) }, sample.name));
+    }
     const file = input("file");
     file.addEventListener("change", () => {
       const [chosen] = file.files ?? [];

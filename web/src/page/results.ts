@@ -1,10 +1,10 @@
 /** The list of detected objects, the times, and the controls that select what is shown. */
 
-import type { Agreement } from "../detection/agreement";
 import type { Detection } from "../detection/boxes";
+import type { Detector } from "../detectors";
 import { block, button, element, input, setText } from "./elements";
 import { colourOf } from "./stage";
-import { agreementWords, duration, nameOf, percent, summary, type Versions, whereabouts } from "./words";
+import { detectorTitle, duration, nameOf, percent, summary, whereabouts } from "./words";
 
 export type Source = "service" | "device";
 
@@ -78,6 +78,7 @@ export class Results {
 
   clear(status: string): void {
     this.showStatus(status);
+    this.showColdStart(false);
     this.#detections.replaceChildren();
     for (const part of [this.#detections, this.#correct, this.#sources, this.#times, this.#notes, this.#agreement]) {
       part.hidden = true;
@@ -103,11 +104,31 @@ export class Results {
     block("time-device-row").hidden = device === null;
   }
 
-  /** Compare service and device; null if only one of them has results. `versions` are the versions of their models. */
-  compare(agreement: Agreement | null, versions: Versions): void {
-    this.#sources.hidden = agreement === null;
-    this.#agreement.hidden = agreement === null;
-    this.#agreement.textContent = agreement === null ? "" : agreementWords(agreement, versions);
+  /** Show how the results of service and device compare; null if only one of them has results. */
+  compare(words: string | null): void {
+    this.#sources.hidden = words === null;
+    this.#agreement.hidden = words === null;
+    this.#agreement.textContent = words;
+  }
+
+  /** Name the detector that answers, with its classes; undefined if it is not known. */
+  showDetector(detector: Detector | undefined): void {
+    block("detector-about").hidden = detector === undefined;
+    if (detector !== undefined) {
+      const names = detector.labels.names.map((name) => name.toLowerCase());
+      setText(block("detector-name"), detectorTitle(detector));
+      setText(block("detector-classes"), names.sort().join(", "));
+    }
+  }
+
+  /** Show or hide the advice on how to get the detector coco. */
+  showCocoAdvice(isShown: boolean): void {
+    block("coco-missing").hidden = !isShown;
+  }
+
+  /** Show or hide the explanation of a slow first answer. */
+  showColdStart(isShown: boolean): void {
+    block("cold-start").hidden = !isShown;
   }
 
   /** Return from a correction. `words` describes its result; null if nothing was sent. */

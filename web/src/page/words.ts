@@ -63,6 +63,21 @@ export function detectorWords({ task, labels: { names } }: Detector): string {
   return `${task}: ${[...named, ...(names.length > NAMED ? ["..."] : [])].join(", ")}`;
 }
 
+/** "Detector coco, version 1: 80 classes" */
+export function detectorTitle({ task, labels: { version, names } }: Detector): string {
+  return `Detector ${task}, version ${version}: ${names.length} ${names.length === 1 ? "class" : "classes"}`;
+}
+
+/** Explain that this device runs another detector than the service. */
+export function substituteWords(service: string, device: string): string {
+  return `This device runs the small detector "${device}", because "${service}" is too large for browsers.`;
+}
+
+/** Explain why the results of two different detectors are not compared. */
+export function uncomparedWords(service: string, device: string): string {
+  return `The service runs "${service}", and this device runs "${device}". They know different classes, so they are not compared.`;
+}
+
 /** Describe the result of a correction, given its status. */
 export function sentWords(status: string): string {
   return status === "PENDING"

@@ -1,5 +1,6 @@
 /** The tab Predict: try any served model, on the service or on this device. */
 
+import { findDefaultTask } from "../detectors";
 import "./predict.css";
 import { card, code, command, field, hint, menu, newId, statusLine } from "../console/parts";
 import type { Screen } from "../console/screen";
@@ -35,7 +36,7 @@ const OF_INPUT = /^(input-invalid|file-too-large|microphone-|motion-)/;
 
 export async function showPredict(screen: Screen, name: string | null): Promise<void> {
   const tasks = await servedTasks(screen.api);
-  const chosen = name ?? tasks[0]?.task;
+  const chosen = name ?? findDefaultTask(tasks);
   if (chosen === undefined) {
     screen.show(
       hint("No version is live yet. An operator promotes one with ", code("edgetrain models promote TASK"), "."),

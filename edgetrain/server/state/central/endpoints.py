@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 from botocore.exceptions import ClientError, ConnectionError, HTTPClientError, ReadTimeoutError
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
 
+from edgetrain.contracts.detectors import COCO_TASK, PRETRAINED_TASK
 from edgetrain.errors import RequestRefused, SelfTestFailed, ServiceBusy
 from edgetrain.ids import is_id
 from edgetrain.storage.failures import TRANSIENT, code_of
@@ -223,8 +224,11 @@ def no_endpoint(task: str) -> RequestRefused:
 
 def not_promoted(task: str) -> RequestRefused:
     """Return the error for a task without a live version."""
+    remedy = f"`edgetrain models promote {task}`"
+    if task in (PRETRAINED_TASK, COCO_TASK):
+        remedy = f"`edgetrain setup` for the pretrained detector, or {remedy}"
     return RequestRefused(
-        f"no version of task {task} has been promoted yet: an operator can run `edgetrain models promote {task}`",
+        f"no version of task {task} has been promoted yet: an operator can run {remedy}",
         code="task_not_found",
     )
 

@@ -3,7 +3,7 @@
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import DetectorInput, GoldenTest
+from edgetrain.contracts import DetectorInput, GoldenTest, Manifest
 from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.tasks.pretrained.hub import WEIGHTS_FILE, HubWeights
 
@@ -67,3 +67,8 @@ CATEGORIES: Final = tuple(sorted(set(range(1, 91)) - {12, 26, 29, 30, 45, 66, 68
 
 #: The model's detection in `objects.golden_image`, a cat: class, score and box.
 GOLDEN: Final = GoldenTest(picture=keys.GOLDEN_FILE, detections=((15, 0.968, 0.0, 0.0, 1.0, 1.0),))
+
+
+def is_detr(manifest: Manifest) -> bool:
+    """Return whether a version is this pretrained model."""
+    return manifest.lineage.get("source") == SOURCE

@@ -68,7 +68,7 @@ def test_clients_of_throttled_batches_are_named_as_throttled(federation: Federat
     assert federation.refusals()[late] == "ClientThrottled"
 
 
-@pytest.mark.parametrize(("clients_at_once", "tiles_at_once"), [(1, 10), (20, 20), (1000, 40)])
+@pytest.mark.parametrize(("clients_at_once", "tiles_at_once"), [(1, 7), (10, 10), (20, 20), (1000, 40)])
 def test_tiles_need_no_larger_quota_than_clients(
     federation: Federation, clients_at_once: int, tiles_at_once: int
 ) -> None:

@@ -1,5 +1,6 @@
 /** Shows the published versions of a task's model, and which of them are in use. */
 
+import { findDefaultTask } from "../../detectors";
 import { fill, make, setText } from "../../page/elements";
 import { disconnectedWords, poll } from "../../retrying";
 import { moment, plain } from "../numbers";
@@ -25,11 +26,12 @@ import { drawStages, isAdvancing } from "./stages";
 import { askPromotion, askRollback, askRollout, showFiles } from "./version_dialogs";
 import { linkToVersion, metricsOf, modelFigures, originOf, rolloutWords, usesOf, withWarning } from "./words";
 
-/** Show a task's versions; by default those of the first task. */
+/** Show a task's versions; by default those of the user's first task. */
 export async function showModels(screen: Screen, task: string | null): Promise<void> {
   const models = new Models(screen.api);
   const catalogue = await models.catalogue();
-  const model = catalogue.models.find((one) => one.task === task || task === null);
+  const chosen = task ?? findDefaultTask(catalogue.models);
+  const model = catalogue.models.find((one) => one.task === chosen);
   const tasks = taskPills("models", catalogue.models, model?.task);
   const schedules = screen.rights.operates ? await drawSchedules(models, model?.task ?? task) : [];
   if (model === undefined) {

@@ -1,0 +1,78 @@
+"""Adds the detector `coco` to an embedded cloud in a separate process, so that `edgetrain up` does not wait for its download."""
+
+import os
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+from typing import Final
+
+from edgetrain.cli import console
+
+#: The process's output, in the cloud's data directory.
+LOG_FILE: Final = "coco.log"
+#: Seconds between two checks that the cloud still runs.
+CHECK_SECONDS: Final = 0.1
+STOPPED: Final = "The cloud has stopped. The next `edgetrain up` continues."
+
+
+def start_coco(folder: Path, *, report_end: bool) -> None:
+    """Start the process for the cloud of a data directory. It ends with that cloud at the latest."""
+    log = folder / LOG_FILE
+    with log.open("wb") as output:
+        child = subprocess.Popen(
+            [sys.executable, "-u", "-m", __name__, str(folder)],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            env=os.environ | {"HF_HUB_DISABLE_PROGRESS_BARS": "1"},
+        )
+    console.note(f"The detector coco is being added in the background. Its progress and errors are in {log}")
+
+    def wait_for_end() -> None:
+        code = child.wait()
+        if report_end:
+            console.note("The detector coco is live." if code == 0 else f"The detector coco was not added: see {log}")
+
+    threading.Thread(target=wait_for_end, name="coco", daemon=True).start()
+
+
+def main(folder: Path) -> int:
+    """Add the detector, and print the outcome. Return exit code 0 if it is live."""
+    from edgetrain.deployment import process
+
+    running = process.status(folder)
+    if running is None:
+        _log(STOPPED)
+        return 1
+
+    def end_with_cloud() -> None:
+        while process.status(folder) == running:
+            time.sleep(CHECK_SECONDS)
+        _log(STOPPED)
+        os._exit(1)  # a download cannot be cancelled from another thread
+
+    threading.Thread(target=end_with_cloud, name="cloud", daemon=True).start()
+    return _add_detector(running.endpoint)
+
+
+def _add_detector(endpoint: str) -> int:
+    """Serve the detector in the cloud at `endpoint`, and return the exit code."""
+    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.sdk.cloud.federation import connect
+    from edgetrain.sdk.models.first_detectors import serve_coco
+
+    connection = Connection.embedded(endpoint)
+    outcome = serve_coco(connection, connect(connection), _log)
+    _log(outcome.describe())
+    return 0 if outcome.state == "live" else 1
+
+
+def _log(line: str) -> None:
+    sys.stdout.write(f"{line}\n")
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(sys.argv[1])))

@@ -1,0 +1,54 @@
+"""A further detector for the web app."""
+
+import hashlib
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from edgetrain import keys
+from edgetrain.contracts import FileEntry
+from edgetrain.sdk.models.promoting import promote
+from edgetrain.sdk.models.registry import find_model
+from edgetrain.server.state.central.endpoints import SageMakerEndpoints
+from edgetrain.server.state.central.promotions import Promotions
+from tests.helpers.browser.site import Site
+from tests.helpers.cloud.session import say
+
+#: Files of a version that an endpoint loads.
+SERVED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
+
+
+@contextmanager
+def serve_other_detector(site: Site, task: str) -> Iterator[None]:
+    """Serve a task that detects the same objects as the first one, labelled `other cat`, with smaller boxes."""
+    federation, connection = site.api.cloud.federation, site.api.cloud.connection
+    first = find_model(federation, "objects", 1)
+    bodies = {name: federation.models.get(keys.model_file("objects", 1, name)) for name in SERVED}
+    spec = json.loads(bodies[keys.DETECTOR_FILE])
+    spec["task"], spec["labels"] = task, [f"Other {label}" for label in spec["labels"]]
+    spec["decoder"]["anchors"]["max_scale"] /= 2
+    bodies[keys.DETECTOR_FILE] = json.dumps(spec).encode()
+    entries = []
+    for name, body in bodies.items():
+        entries.append(
+            FileEntry(
+                name=name,
+                key=keys.model_file(task, 1, name),
+                sha256=hashlib.sha256(body).hexdigest(),
+                size=len(body),
+            )
+        )
+        federation.models.put_once(entries[-1].key, body)
+    manifest = first.model_copy(update={"task": task, "files": tuple(entries), "golden": None})
+    federation.models.put_once(keys.model_file(task, 1, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
+    s3, bucket = connection.client("s3"), site.api.outputs.models_bucket
+    promotions = Promotions(s3=s3, bucket=bucket)
+    endpoints = SageMakerEndpoints(
+        connection.client("sagemaker-runtime"), site.api.outputs.endpoints, site.api.outputs.shared_endpoint
+    )
+    promote(promotions, endpoints, manifest, federation.models, say)
+    try:
+        yield
+    finally:
+        for key in list(federation.models.keys(keys.models_prefix(task))):
+            s3.delete_object(Bucket=bucket, Key=key)
