@@ -50,7 +50,7 @@ def test_a_hub_that_hangs_is_reported(shell, silent, notes, tmp_path, monkeypatc
 
 def test_it_ends_with_the_cloud_while_it_waits_for_an_answer(silent, notes, tmp_path):
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as cloud:
-        write_pid_file(RunningCloud(cloud.pid, url_of(silent), tmp_path, system.started_at(cloud.pid)))
+        write_pid_file(RunningCloud(cloud.pid, url_of(silent), tmp_path, system.started_at(cloud.pid), url_of(silent)))
         start_coco(tmp_path, report_end=True)
         assert "in the background" in notes.get_nowait()
         with silent.accept()[0]:
