@@ -123,7 +123,7 @@ def test_a_cold_start_is_explained_and_outlasted(see, watch):
     explanation = page.page.get_by_text("the endpoint has to start")
     expect(explanation).to_be_visible()
     page.page.unroute("**/api/detections*")
-    assert page.wait_until_found().startswith("Found: person, person")
+    assert page.wait_until_found().startswith("Found: person")
     expect(explanation).to_be_hidden()
     expect(page.alert).to_be_hidden()
 

@@ -98,7 +98,7 @@ REGION, SITE = "eu-central-1", "north"
 BY_PATH = Config(s3={"addressing_style": "path"})
 BUCKETS = {"data": "DataBucket", "runs": "RunsBucket", "models": "ModelsBucket"}
 #: Requests that a function makes in addition to its step.
-BESIDE = ("logs:", "xray:")
+BESIDE = ("lambda:GetAccountSettings", "logs:", "xray:")
 #: Run and client, while a call is made on behalf of a client. Several calls are concurrent.
 ACTING: ContextVar[tuple[str, str] | None] = ContextVar("acting", default=None)
 #: Replaces run and client while a secret of a private run is read or created.

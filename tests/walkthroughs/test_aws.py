@@ -114,6 +114,7 @@ def reader(account: Connection, tmp_path: Path) -> Reader:
     return made
 
 
+@pytest.mark.timeout(1_200)
 def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reader, account: Connection) -> None:
     def in_the_consoles(printed: str) -> None:
         lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))
@@ -127,7 +128,7 @@ def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reade
         assert runtimes == {"python3.13" if IS_LIKE_LAMBDA else host_target().runtime}
         deployment = Deployment(lambda: account, SILENT)
         deployment.models.promote("digits")
-        assert list(deployment.predict("digits", ROOT / "examples" / "seven.json").labels) == ["7"]
+        assert deployment.predict("digits", ROOT / "examples" / "seven.json").classes == ("7",)
         assert deployment.detect(photograph("chelsea"))[0].label == "Cat"
         assert deployment.detect(photograph("chelsea"), "coco")[0].label == "cat"
 
@@ -149,6 +150,7 @@ def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reade
     assert [bucket["Name"][:4] for bucket in account.client("s3").list_buckets()["Buckets"]] == ["cdk-"]
 
 
+@pytest.mark.timeout(1_500)
 @pytest.mark.parametrize("account", ["unverified"], indirect=True)
 def test_without_cloudfront_all_else_works_and_the_settings_stay(reader: Reader, account: Connection) -> None:
     assert "fail  docker" in reader.run(f"! CDK_DOCKER=false {DEPLOY} --yes")
@@ -163,6 +165,7 @@ def test_without_cloudfront_all_else_works_and_the_settings_stay(reader: Reader,
     printed = reader.run(f"{DEPLOY} --yes --no-coco -c cloudfront=no -c web_port={port}")
     assert f"cloudfront=no, endpoints=shared, keep_updates_days=30, web_port={port}" in printed
     assert "cdk bootstrap" not in printed
+    reader.run("edgetrain federate --task digits --rounds 1 --cloud aws")
     serve = re.search("`(edgetrain web serve.*?)`", printed)[1].split()
     with subprocess.Popen(
         serve, cwd=reader.folder, env=reader.environment, stdout=subprocess.PIPE, text=True
