@@ -177,6 +177,7 @@ class WebSite(Construct):
         custom_domain: dict[str, Any] = {}
         if settings.domain and settings.certificate:
             custom_domain = {
+                "minimum_protocol_version": cloudfront.SecurityPolicyProtocol.TLS_V1_2_2021,
                 "domain_names": [settings.domain],
                 "certificate": acm.Certificate.from_certificate_arn(self, "Certificate", settings.certificate),
             }
@@ -186,7 +187,6 @@ class WebSite(Construct):
             comment="Edgetrain: the web app and its API",
             default_root_object=INDEX,
             http_version=cloudfront.HttpVersion.HTTP2_AND_3,
-            minimum_protocol_version=cloudfront.SecurityPolicyProtocol.TLS_V1_2_2021,
             price_class=settings.price_class,
             error_responses=[
                 cloudfront.ErrorResponse(http_status=status, ttl=Duration.seconds(0)) for status in UNCACHED_STATUSES

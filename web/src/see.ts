@@ -374,7 +374,12 @@ export class See {
       }
       return;
     }
-    await this.#detect();
+    if (this.#image === null || this.#serviceResult === null) {
+      await this.#detect();
+      return;
+    }
+    const detection = this.#turn; // the service's answer stays, and the image is not sent again
+    await this.#detectOnDevice(this.#image, () => detection === this.#turn);
   }
 
   /** Return the selected detector's model, or the small detector's if coco has no version that a browser can run. */

@@ -23,7 +23,12 @@ SIDES = ("left", "top", "right", "bottom")
 
 def detect(
     image: Annotated[
-        Path, typer.Argument(metavar="IMAGE", help="A JPEG or PNG image of at most 4.5 MB.", show_default=False)
+        Path,
+        typer.Argument(
+            metavar="IMAGE",
+            help="A JPEG or PNG image. The API takes 4.5 MB and 4,096 pixels on a side.",
+            show_default=False,
+        ),
     ],
     *,
     out: Annotated[
@@ -83,26 +88,28 @@ def detect(
     Calls the endpoint with your AWS permissions, and does not store the image. With a user or a token, it calls the API instead.
     """
     from edgetrain.contracts.detectors import PRETRAINED_TASK
-    from edgetrain.inputs.images.decoding import read_image
+    from edgetrain.inputs.images.decoding import OwnImage, read_image, read_rgb
     from edgetrain.sdk.detection.api_client import DetectionApi, http_send
     from edgetrain.sdk.detection.public import read_image_bytes
 
     if out is not None:
         checked_ending(out)
     body = read_image_bytes(image)
-    read = read_image(body)
+    if out is not None and out.exists() and out.samefile(image):
+        raise UsageError(f"--out is {out}, the image itself: expected another file, so that the original stays")
     if user is None and token is None and api_url is None:
         try:
             found = deployment.detect_with_details(body, task, min_score=min_score, max_detections=max_detections)
         except RequestRefused as error:
             raise UsageError(str(error)) from error
     else:
+        read = read_image(body)
         api = DetectionApi(api_url or deployment.api_url(), _token(deployment, token, user), http_send(), console.note)
         found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
         from edgetrain.models.detection.drawing import draw
 
-        write_image(draw(read.rgb, found.detections), out)
+        write_image(draw(read_rgb(OwnImage(body)), found.detections), out)
         found = found.model_copy(update={"out": str(out.absolute())})
     if as_json:
         console.emit(found)
@@ -121,8 +128,8 @@ def detect(
         console.table(("label", "score", *SIDES), rows, right=("score", *SIDES))
     else:
         console.result(f"No objects detected in {image}.")
-        if task == PRETRAINED_TASK and found.model_version in (None, 1):
-            console.note("This detector is small. `--task coco` uses a better one, which `edgetrain setup` adds.")
+    if task == PRETRAINED_TASK and found.model_version in (None, 1):
+        console.note("This detector is small. `--task coco` uses a better one.")
     if out is not None:
         console.note(f"Image with boxes: {out}")
 

@@ -42,7 +42,7 @@ def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_jso
 def show_not_deployed(commands: Mapping[str, str], *, is_aws: bool) -> None:
     """Name each part that is not deployed, with the command that adds it."""
     for what, command in commands.items():
-        console.note(f"To add {what}, run `{command if is_aws else 'edgetrain up'}`.")
+        console.note(f"To add {what}, run `{command}{'' if is_aws else ' --cloud local'}`.")
 
 
 def _show_accounts(document: "StatusDocument") -> None:

@@ -1,7 +1,7 @@
 """`edgetrain up`: start the embedded cloud, deploy the application into it and set it up."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -95,7 +95,7 @@ def up(
                 console.note(warning)
             _start_accounts(folder, accounts or ())
             context = keeper_context(folder, keeper_account, console.note) if deploy else {}
-            stacks = deploy_application(running.endpoint, context=context) if deploy else {}
+            stacks = _deploy(running, context) if deploy else {}
             done = set_up(Connection.embedded(running.endpoint), console.note, coco=False) if deploy and web else None
             _say(running, stacks, None if done is None else done.web_url, as_json=as_json)
             if coco and done is not None and done.coco == "skipped":
@@ -110,6 +110,22 @@ def up(
         console.note("The embedded cloud is stopped.")
         if detach:
             raise
+
+
+def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:
+    """Deploy the application, name the settings of the last deployment that it no longer has, and return stack -> status."""
+    from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.sdk.cloud.outputs import parse_recorded_settings, read_outputs
+
+    connection = Connection.embedded(running.endpoint)
+    before = parse_recorded_settings(read_outputs(connection)) if running.restored else {}
+    stacks = deploy_application(running.endpoint, context=context)
+    if before and (lost := before.keys() - parse_recorded_settings(read_outputs(connection)).keys()):
+        listed = ", ".join(f"{name}={before[name]}" for name in sorted(lost))
+        console.note(
+            f"These settings no longer apply: {listed}. `up` takes only those of cdk.json; `up --no-deploy` keeps all."
+        )
+    return stacks
 
 
 def _start_accounts(folder: Path, accounts: Sequence[str]) -> None:

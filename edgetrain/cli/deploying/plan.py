@@ -8,7 +8,7 @@ from edgetrain.cli.doctor.account import Wanted
 from edgetrain.deployment.endpoint_settings import DEFAULT_TASKS, list_served_tasks
 from edgetrain.deployment.naming import PREFIX_VARIABLE, SETTING_OUTPUT, SITE_STACK, prefix_of
 from edgetrain.errors import UsageError
-from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER, parse_endpoints
+from edgetrain.sdk.cloud.outputs import LATER_STACKS, MAIN_STACK, MASK_KEEPER, parse_endpoints, parse_recorded_settings
 
 CENTRAL: Final = "EdgetrainCentral"
 ALARMS: Final = "EdgetrainObservability"
@@ -112,9 +112,7 @@ def make_plan(
             "an earlier version of Edgetrain made this deployment, and did not record its settings: read docs/upgrading.md, repeat "
             "every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
-    last = parse_settings(
-        [value for name, value in outputs.items() if name.startswith(SETTING_OUTPUT) and "=" in value]
-    )
+    last = parse_recorded_settings(outputs)
     settings = dict(given) if reset else {**last, **given}
     if "endpoints" not in settings and "serve" not in settings:
         settings |= _keep_endpoints(outputs)

@@ -69,7 +69,11 @@ class Steps:
             yield machine.bytecode()
 
     def _check_account(self) -> Iterator[Finding]:
-        yield from account.of_the_account(self.connection, self.plan.list_needs())
+        wanted = self.plan.list_needs()
+        if self.connection.is_local:
+            console.note("SageMaker's quotas are not checked, because the embedded cloud has none.")
+            wanted = replace(wanted, are_own_serverless=False, is_shared_serverless=False, training_instance=None)
+        yield from account.of_the_account(self.connection, wanted)
         outputs = read_outputs(self.connection)
         client = self.connection.client("stepfunctions")
         for arn in filter(None, map(outputs.get, MACHINES)):

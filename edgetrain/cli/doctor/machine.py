@@ -68,7 +68,7 @@ def docker() -> Finding:
     """Check Docker, with which `cdk deploy` builds images."""
     do = (
         "needed to build the images for endpoints and training jobs: start Docker, or deploy with -c image_uri=... "
-        "-c training_image_uri=..., or with -c endpoints=no (docs/deploying.md)"
+        "or -c endpoints=no, and central training with -c training_image_uri=... (docs/deploying.md)"
     )
     program = os.environ.get("CDK_DOCKER") or "docker"
     path = shutil.which(program)

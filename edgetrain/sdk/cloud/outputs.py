@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError, EndpointConnectionError
 
 from edgetrain.common.architectures import Architecture
 from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.deployment.naming import OUTPUT_PREFIX, SHARED_ENDPOINT, prefix_of
+from edgetrain.deployment.naming import OUTPUT_PREFIX, SETTING_OUTPUT, SHARED_ENDPOINT, prefix_of
 from edgetrain.errors import CloudNotRunning, NotDeployed
 from edgetrain.storage.failures import code_of
 
@@ -114,6 +114,11 @@ def parse_endpoints(flat: Mapping[str, str]) -> dict[str, str]:
     """Return task -> name of its own endpoint."""
     by_id = {name.removesuffix(ENDPOINT): value for name, value in flat.items() if name.endswith(ENDPOINT)}
     return {flat.get(f"{name}Task", name.lower()): value for name, value in by_id.items() if name != SHARED_ENDPOINT}
+
+
+def parse_recorded_settings(flat: Mapping[str, str]) -> dict[str, str]:
+    """Return name -> value for the settings of the last deployment; none if it has not recorded them."""
+    return dict(text.split("=", 1) for name, text in flat.items() if name.startswith(SETTING_OUTPUT) and "=" in text)
 
 
 def require(flat: Mapping[str, str], names: Sequence[str], what: str, connection: "Connection | None" = None) -> None:

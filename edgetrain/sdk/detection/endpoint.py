@@ -1,8 +1,9 @@
 """Call a task's endpoint directly, with the caller's own AWS permissions."""
 
 from edgetrain import limits
-from edgetrain.errors import ServiceBusy, UsageError
-from edgetrain.inputs.images.decoding import JPEG, shrink
+from edgetrain.contracts.detectors import COCO_TASK
+from edgetrain.errors import RequestRefused, ServiceBusy, TaskNotFound, UsageError
+from edgetrain.inputs.images.decoding import JPEG, own_essence, shrink_parts
 from edgetrain.sdk.detection.cold_start import ColdStart
 from edgetrain.sdk.models.at_endpoint import read_served_description
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
@@ -26,7 +27,7 @@ def detect_at_endpoint(
         raise UsageError(f"min_score is {min_score!r}: expected a number from 0 to 1, such as min_score=0.35")
     if most is not None and not (isinstance(most, int) and 1 <= most <= limits.MAX_DETECTIONS):
         raise UsageError(f"max_detections is {most!r}: expected 1 to {limits.MAX_DETECTIONS}, such as max_detections=5")
-    image = shrink(body)
+    image = shrink_parts(own_essence(body))
     answer = _detect_when_ready(session, task, image.body, min_score, most)
     spec = read_served_description(session.federation.models, task, int(answer.version or FIRST_VERSION))
     edges = ("xmin", "ymin", "xmax", "ymax")
@@ -56,6 +57,13 @@ def _detect_when_ready(
     while True:
         try:
             return session.endpoints.detect(task, jpeg, JPEG, min_score=min_score, max_detections=most)
+        except RequestRefused as error:
+            if error.code == "task_not_found" and task != COCO_TASK:
+                try:
+                    session.check_task(task)
+                except TaskNotFound as unknown:  # its message lists the tasks
+                    raise RequestRefused(str(unknown), code=error.code) from error
+            raise
         except ServiceBusy as error:
             if not (error.code in STARTING and cold_start.pause(error.retry_after)):
                 raise

@@ -13,7 +13,7 @@ from PIL import Image
 from edgetrain import keys
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
-from edgetrain.inputs.images.decoding import read_image
+from edgetrain.inputs.images.decoding import OwnImage, read_rgb
 from edgetrain.models.detection import drawing
 from edgetrain.sdk.detection.boxes import label_detections
 from edgetrain.sdk.feedback.documents import ObjectDocument
@@ -39,7 +39,9 @@ class LocalDetector:
 
         An image far outside the training data gives a `UserWarning`.
         """
-        answers = self._predictor.detect_objects(read_image(read_image_bytes(image)).rgb, min_score, None, count=False)
+        answers = self._predictor.detect_objects(
+            read_rgb(OwnImage(read_image_bytes(image))), min_score, None, count=False
+        )
         for outlier in answers.outliers:
             warnings.warn(outlier.remark, stacklevel=2)
         return label_detections([one for found in answers.detections or () for one in found], self._labels)
@@ -47,7 +49,7 @@ class LocalDetector:
 
 def draw(image: Any, detections: Sequence[DetectedDocument | ObjectDocument]) -> Image.Image:
     """Return an image with a labelled box for each detection. It takes the same images as `LocalDetector.detect`."""
-    return drawing.draw(read_image(read_image_bytes(image)).rgb, detections)
+    return drawing.draw(read_rgb(OwnImage(read_image_bytes(image))), detections)
 
 
 def generate_scene(seed: int, number: int, *, night: bool = False) -> tuple[bytes, Sequence[ObjectDocument]]:

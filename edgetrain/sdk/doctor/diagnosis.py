@@ -55,7 +55,7 @@ class Diagnosis:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         #: For remedies: the command that deploys to this cloud.
-        self.deploy = "edgetrain up" if connection.is_local else make_deploy_command(MAIN_STACK)
+        self.deploy = make_deploy_command(MAIN_STACK) + (" --cloud local" if connection.is_local else "")
 
     def explain(self, what: str, error: Exception) -> Finding:
         """Return the finding for one of `FAILURES`. It is not redacted yet."""

@@ -60,6 +60,14 @@ def test_a_cloud_with_another_data_directory_is_named(edgetrain_, process, tmp_p
 # --- up and down
 
 
+def test_up_names_the_settings_that_it_drops(edgetrain_, process, deployment, monkeypatch):
+    process.restored = "5 stacks"
+    kept = {"SettingEncryption": "encryption=kms"}
+    answers = iter([kept | {"SettingKeepImages": "keep_images=never"}, kept])
+    monkeypatch.setattr(outputs, "read_outputs", lambda _: next(answers))
+    assert "no longer apply: keep_images=never." in edgetrain_("up", "--detach").stderr
+
+
 def test_up_detached_deploys_and_stays(edgetrain_, process, deployment):
     outcome = edgetrain_("up", "--detach", "--json")
     assert outcome.code == 0
@@ -93,7 +101,8 @@ def test_up_prints_the_url_of_the_web_app(edgetrain_, process, deployment):
     assert "`edgetrain users invite NAME --operator`" in said
 
 
-def test_up_prints_what_was_restored(edgetrain_, process, deployment):
+def test_up_prints_what_was_restored(edgetrain_, process, deployment, monkeypatch):
+    monkeypatch.setattr(outputs, "read_outputs", lambda _: {})
     assert "Restored" not in edgetrain_("up", "--detach").stderr
     edgetrain_("down")
     process.restored = "6 stacks, 30 objects, 1 execution (1 continues)"

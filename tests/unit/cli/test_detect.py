@@ -176,6 +176,19 @@ def endpoint(federation, monkeypatch):
     return made
 
 
+def test_the_operator_detects_in_a_phones_photograph_and_keeps_the_original(edgetrain_, endpoint, tmp_path):
+    (photo := tmp_path / "photo.jpg").write_bytes(original := jpeg(5712, 90))
+    command = ("detect", str(photo), "--task", "coco", "--out")
+    assert edgetrain_(*command, str(tmp_path / "boxes.jpg"), "--json").document["width"] == 5712
+    assert "the image itself" in edgetrain_(*command, str(photo)).sentence
+    assert photo.read_bytes() == original
+
+
+def test_a_misspelt_task_gets_the_list_of_tasks(edgetrain_, endpoint, image):
+    endpoint.errors.append(not_promoted("cocoo"))
+    assert " coco, " in edgetrain_("detect", image, "--task", "cocoo").sentence
+
+
 def test_without_a_token_the_endpoint_is_called(edgetrain_, endpoint, pauses, tmp_path):
     (large := tmp_path / "large.jpg").write_bytes(jpeg(1200, 90, exif=exif(6)))
     endpoint.errors.append(ServiceBusy("starting", code="too_slow"))

@@ -156,4 +156,6 @@ def test_the_link_opens_the_region_of_the_state_machine():
 
 def test_a_part_that_is_not_deployed_is_named_with_its_command(edgetrain_, only_federated):
     assert run(edgetrain_).not_deployed == {"central training": "edgetrain deploy EdgetrainCentral"}
-    assert "To add central training, run `edgetrain up`." in edgetrain_("setup").stderr
+    assert (
+        "To add central training, run `edgetrain deploy EdgetrainCentral --cloud local`." in edgetrain_("setup").stderr
+    )
