@@ -1,13 +1,15 @@
 """`edgetrain web`: build, publish, share, serve and remove the web app."""
 
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.commands import share, web_serve
+from edgetrain.cli.commands import share
 from edgetrain.cli.groups import new_group
+from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.common.application.places import application_dir
 from edgetrain.errors import UsageError
 
@@ -40,7 +42,18 @@ def publish(
 
 
 group.command()(share.share)
-group.command()(web_serve.serve)
+
+
+@group.command()
+def serve(*, deployment: "Deployment") -> None:
+    """Serve the web app of a deployment with `-c cloudfront=no` to this machine's browsers, until Ctrl-C."""
+
+    def announce(url: str) -> None:
+        console.result(url)
+        console.note("Press Ctrl-C to stop serving it.")
+
+    with suppress(KeyboardInterrupt), signals_interrupt():
+        deployment.web.serve(announce)
 
 
 @group.command()

@@ -1,20 +1,24 @@
 """Stands in for CloudFront on the operator's machine: serves the published web app, and passes `/api/` on to the API."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from http import client as http
 from typing import Final
 from urllib.parse import urlsplit
 from wsgiref.types import StartResponse, WSGIEnvironment
 
 from botocore.exceptions import BotoCoreError, ClientError
+from cheroot.wsgi import Server
 
+from edgetrain import limits
 from edgetrain.deployment.web_headers import CUSTOM_HEADERS, build_content_security_policy, list_bucket_origins
-from edgetrain.errors import EdgetrainError, ObjectNotFound
-from edgetrain.sdk.cloud.outputs import Outputs
+from edgetrain.errors import EdgetrainError, ObjectNotFound, PortInUse, UsageError
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.outputs import Outputs, read_outputs
 from edgetrain.sdk.cloud.web_site import API_URL, INDEX, WebFile
-from edgetrain.sdk.detection.api_client import Reply, Send
+from edgetrain.sdk.detection.api_client import Reply, Send, http_send
 from edgetrain.server.state.fleet.sites import region_of
 from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.s3 import S3ObjectStore
 
 #: The headers that the API gets, by their names in WSGI. The operator's AWS credentials are never added.
 REQUEST_HEADERS: Final = {
@@ -27,6 +31,29 @@ REQUEST_HEADERS: Final = {
 DROPPED_HEADERS: Final = frozenset(
     {"connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length"}
 )
+
+
+def serve_site(connection: Connection, on_ready: Callable[[str], None]) -> None:
+    """See `Web.serve`."""
+    outputs = Outputs.parse(read_outputs(connection), connection)
+    url = outputs.require("web_url")
+    port = urlsplit(url).port
+    if outputs.distribution_id is not None or port is None:
+        raise UsageError(f"this deployment serves the web app itself: open {url}/")
+    files = S3ObjectStore(connection.client("s3"), outputs.require("web_bucket"))
+    server = Server(("127.0.0.1", port), LocalSite(outputs, files, http_send()), request_queue_size=64)
+    server.max_request_body_size = limits.HTTP_API_PAYLOAD_BYTES
+    try:
+        server.prepare()
+    except OSError as error:
+        raise PortInUse(
+            f"port {port}, to which the sign-in returns, is not free: stop the program that uses it, or deploy with -c web_port=N"
+        ) from error
+    try:
+        on_ready(f"{url}/")
+        server.serve()
+    finally:
+        server.stop()
 
 
 class LocalSite:

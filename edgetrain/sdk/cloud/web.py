@@ -1,5 +1,6 @@
 """`Deployment.web`: the published web app."""
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,6 +30,20 @@ class Web:
 
         session = self._session
         return publish_site(session.connection, session.reporter.note, None if dist is None else from_home(dist))
+
+    def serve(self, on_ready: Callable[[str], None] | None = None) -> None:
+        """Serve the web app of a deployment with `-c cloudfront=no` to this machine's browsers, until it is interrupted.
+
+        Args:
+            on_ready: Is called with the URL as soon as that answers. Default: it is printed as a note.
+
+        Raises:
+            UsageError: The deployment has CloudFront.
+            PortInUse: Another program uses the deployment's `web_port`.
+        """
+        from edgetrain.sdk.cloud.local_site import serve_site
+
+        serve_site(self._session.connection, on_ready or self._session.reporter.note)
 
     def remove(self) -> "PublishedDocument":
         """Delete the published files, so that their bucket can be deleted with the stack."""
