@@ -227,7 +227,7 @@ def detect(url: str, password: str, folder: Path, task: str = "objects") -> None
         assert f"task={task}" in sent.value.url
         found = page.wait_until_found()
         if task == "coco":  # DETR's second box is close to its minimum score
-            found = found.replace(", carrot", "")
+            found = re.sub(r", carrot| \d+ more below the minimum score\.", "", found)
         assert found == "Found: cat."
         page.screenshot(folder / "detection.png")
         open_tab(page.page, "Runs")

@@ -18,6 +18,7 @@ EXTRAS = {
     "edgetrain.deployment.constructs": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
     "edgetrain.models.inference.onnx_model": {"serve"},
+    "edgetrain.sdk.cloud.local_site": {"local"},
     "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},
     "edgetrain.sdk.simulation.processes": {"tasks"},
