@@ -86,7 +86,7 @@ def test_two_functions_may_wake_sites_and_invoke_nothing_else_there(
 def test_the_state_machine_may_play_its_states(aws: Assembly) -> None:
     role = aws.resources(FEDERATED, "AWS::IAM::Role")["TrainingRole"]
     invoked = {f"lambda:InvokeFunction ${{{state}Function.Arn}}" for state in STATES}
-    without = {f"{action} *" for action in WITHOUT_RESOURCE}
+    without = {f"{action} *" for action, roles in WITHOUT_RESOURCE.items() if "TrainingRole" in roles}
     items = {"s3:GetObject ${RunsBucket.Arn}/runs/*/rounds/*/batches.json"}
     rule = "${AWS::Partition}:events:${AWS::Region}:${AWS::AccountId}:rule/StepFunctionsGetEventsForStepFunctionsExecutionRule"
     waits = {f"events:{action} arn:{rule}" for action in ("PutTargets", "PutRule", "DescribeRule")}
