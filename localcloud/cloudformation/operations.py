@@ -306,11 +306,12 @@ class Stacks:
         """Return a change set by its id, or by its own name and its stack's name, or None."""
         if name in self.change_sets:
             return self.change_sets[name]
-        named = (change_set for change_set in reversed(self.change_sets.values()) if change_set.name == name)
-        return next(
-            (change_set for change_set in named if stack_name in {change_set.stack.name, change_set.stack.stack_id}),
-            None,
-        )
+        for change_set in reversed(self.change_sets.values()):
+            stack = change_set.stack
+            is_named = stack_name == stack.name and stack.status != "DELETE_COMPLETE"  # a deleted stack has only its id
+            if change_set.name == name and (is_named or stack_name == stack.stack_id):
+                return change_set
+        return None
 
     def change_set(self, name: str, stack_name: str | None) -> ChangeSet:
         """Return a change set as `find_change_set` does; raise `StackError` if it does not exist."""
