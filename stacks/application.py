@@ -227,9 +227,8 @@ def synthesise() -> None:
 
 def _advise_on_stacks(app: App, prefix: str) -> None:
     """Say which stack to name, above the CDK's refusal of a bare `cdk deploy`. An application is not told whether one was named."""
-    may_deploy = bool(
-        app.node.try_get_context("aws:cdk:bundling-stacks")
-    )  # not for `cdk list`, `bootstrap` and `destroy`
+    # The CDK leaves this list empty for `cdk list`, `bootstrap` and `destroy`.
+    may_deploy = bool(app.node.try_get_context("aws:cdk:bundling-stacks"))
     if may_deploy and DEPLOYING_VARIABLE not in os.environ:
         sys.stderr.write(
             f"edgetrain: `npx cdk deploy {prefix}EdgetrainEdge` deploys rounds, endpoints, the API and the web app. `--all` adds an "

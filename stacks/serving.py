@@ -59,7 +59,9 @@ def read_serving_settings(app: App) -> Serving:
     endpoints = read_matching_setting(app.node, "endpoints", re.compile("yes|shared|no"), "yes, shared or no")
     tasks = _parse_tasks(str(read_setting("serve", "")), endpoints)
     if not tasks and read_setting("instance_type"):
-        raise UsageError("instance_type is for the tasks of `serve`, and there are none: expected shared_instance_type")
+        raise UsageError(
+            "instance_type has no effect, because no task has its own endpoint: expected shared_instance_type"
+        )
     # Endpoints on instances count, too: while one replaces a serverless endpoint, both exist.
     share = divide_concurrency(len(tasks) + 1)
     serverless = Capacity(

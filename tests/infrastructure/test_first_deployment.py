@@ -142,7 +142,7 @@ SMALL = {
 
 @pytest.fixture(scope="module")
 def small(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    """A deployment for a new account, with all optional functions. Every other setting is empty, which stands for its default."""
+    """A deployment for a new account, with all optional functions. Every other setting is empty, which selects its default."""
     context = dict.fromkeys(KEYS - {"target"}, "") | SMALL
     check_settings(context)
     return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("small"), **context)

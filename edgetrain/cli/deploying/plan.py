@@ -23,7 +23,7 @@ WITH_INSTANCES: Final = ("instance_type", "shared_instance_type", "notebook_inst
 
 @dataclass(frozen=True, kw_only=True)
 class Plan:
-    """A deployment. `stacks` have no prefix. An empty setting stands for its default, and the synthesis checks all of them."""
+    """The stacks to deploy, without their prefix, and their settings. An empty value selects the default."""
 
     stacks: tuple[str, ...]
     settings: Mapping[str, str]
@@ -36,7 +36,7 @@ class Plan:
 
     @property
     def needs_docker(self) -> bool:
-        """Whether the CDK has to build a container image."""
+        """Return whether the CDK has to build a container image."""
         if self.has_endpoints and not self.settings.get("image_uri"):
             return True
         return CENTRAL in self.stacks and not self.settings.get("training_image_uri")

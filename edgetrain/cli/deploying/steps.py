@@ -138,10 +138,11 @@ class Steps:
     def _run_cdk(self, *words: str) -> bool:
         """Run the CDK's command line in the account and region that the user has confirmed, and return whether it has succeeded."""
         _announce("npx", "cdk", *words)
-        environment = node_environment() | self.connection.resolve().environment() | {DEPLOYING_VARIABLE: "yes"}
+        resolved = self.connection.resolve()
+        environment = node_environment() | resolved.environment() | {DEPLOYING_VARIABLE: "yes"}
         if self.connection.is_local:
             environment.setdefault(TARGET_VARIABLE, "host")
-        elif self.connection.resolve().endpoint is None:
+        elif resolved.endpoint is None:
             environment[TARGET_VARIABLE] = "aws"  # the shell may still have the value of `edgetrain env`
         command = [str(npm_package("aws-cdk") / "bin" / "cdk"), *words]
         return subprocess.run(command, cwd=self.folder, env=environment, check=False).returncode == 0

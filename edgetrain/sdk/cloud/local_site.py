@@ -90,9 +90,8 @@ class LocalSite:
         if method not in ("GET", "HEAD"):
             return _make_text_reply(405, "The web app's files can only be read.")
         key = request["PATH_INFO"].lstrip("/") or INDEX
-        if (
-            ".." in key
-        ):  # no file has such a name, and in a URL with the bucket in its path it could lead to another bucket
+        # No file has such a name, and it could lead to another bucket if the URL has the bucket in its path.
+        if ".." in key:
             raise ObjectNotFound(key)
         file = WebFile(key, self._files.get(key))
         return Reply(

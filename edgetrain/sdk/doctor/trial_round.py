@@ -25,7 +25,7 @@ from edgetrain.tasks.partition import Split
 
 TOPIC: Final = "round"
 CLIENTS: Final = 2
-#: A round that trains reaches more than 0.9, and an untrained model about 0.1.
+#: Guessing among the ten digits gives about 0.1.
 MIN_ACCURACY: Final = 0.5
 #: For the clients, and for the whole run with its cold starts.
 ROUND_SECONDS: Final = 120
@@ -72,7 +72,7 @@ def _import_digits(federation: Federation, name: str) -> None:
 
 
 def _await_end(federation: Federation, name: str) -> Execution | None:
-    """Return the execution of this name when it has ended, or after `RUN_SECONDS`; None if there is none."""
+    """Wait up to `RUN_SECONDS` for an execution to end, and return it. Return None if it does not exist."""
     deadline = time.monotonic() + RUN_SECONDS
     while True:
         execution = federation.executions.named(name)

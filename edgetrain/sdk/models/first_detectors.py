@@ -26,7 +26,7 @@ from edgetrain.tasks.pretrained.detr import description as detr
 
 @dataclass(frozen=True)
 class CocoOutcome:
-    """Whether DETR answers as task `coco`, and the error if the state is `failed`."""
+    """The result of serving DETR as task `coco`. `failure` has the error message if `state` is `failed`."""
 
     state: CocoState
     failure: str | None = None

@@ -16,6 +16,7 @@ from edgetrain.errors import (
     ObjectNotFound,
 )
 from edgetrain.federated import invitations, sampling
+from edgetrain.federated.batches import choose_concurrency
 from edgetrain.server.rounds.mask_seeds import collect_mask_seeds
 from edgetrain.server.rounds.participants import list_participants
 from edgetrain.server.rounds.participants.base import REQUESTS_AT_ONCE, CollectedUpdates
@@ -43,7 +44,7 @@ def seal_round(stores: RoundStores, request: SealRoundRequest, *, clock: Clock =
     except ObjectNotFound:
         sealed = _close_and_write_seal(stores, run, request, clock())
     # Tiles need no larger quota than the run's clients, or than a new account can spare.
-    in_new_account = limits.DEFAULT_MAX_CONCURRENCY - limits.SPARE_EXECUTIONS
+    in_new_account = choose_concurrency(quota=limits.DEFAULT_MAX_CONCURRENCY)
     at_once = min(max(run.input.max_concurrency, in_new_account), limits.INLINE_MAP_CONCURRENCY)
     tiles = tuple(tile.index for tile in sealed.tiles)
     return SealedReply(run_id=sealed.run_id, round=sealed.round, tiles=tiles, max_concurrency=at_once)

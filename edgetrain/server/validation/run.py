@@ -181,9 +181,8 @@ def _parse_within_quota(context: RunContext, given: Any) -> RunInput:
     functions = choose_concurrency(context.concurrency_quota())
     if functions == wanted.max_concurrency:
         return wanted
-    return parse_input(
-        {**given, "max_concurrency": functions}
-    )  # parsed again, because the default deadline depends on it
+    # The input is parsed again, because its default deadline depends on this field.
+    return parse_input({**given, "max_concurrency": functions})
 
 
 def _check_functions(
