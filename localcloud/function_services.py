@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from localcloud import embedded_metrics
 from localcloud.functions import Credentials, FunctionConfiguration, InvocationError, LayerContent
+from localcloud.functions.interface import DEFAULT_RETRIES, EventRetries
 from localcloud.iam.acting import acting_as
 from localcloud.iam.authoriser import Authoriser, NotAuthorised
 from localcloud.iam.requests import function_arn, function_place
@@ -78,6 +79,7 @@ class CloudServices:
             log_group=record.logs_group_name,
             revision=revision_of(record),
             reserved_concurrency=None if reserved is None else int(reserved),
+            event_retries=_read_event_retries(record),
             require_active=lambda: INACTIVE.require_active(record),
         )
 
@@ -169,6 +171,15 @@ def keep_metrics(data: Mapping[str, list[dict[str, Any]]]) -> None:
     for namespace, metrics in data.items():
         backend.put_metric_data(namespace, metrics)
     del backend.metric_data[:-KEPT_VALUES]
+
+
+def _read_event_retries(record: Any) -> EventRetries:
+    """Return the settings for asynchronous invocations that were last put for moto's function."""
+    given = record.event_invoke_config[-1].config if record.event_invoke_config else {}
+    return EventRetries(
+        given.get("MaximumRetryAttempts", DEFAULT_RETRIES.attempts),
+        given.get("MaximumEventAgeInSeconds", DEFAULT_RETRIES.max_age_seconds),
+    )
 
 
 def _refuse_foreign(function: str) -> None:

@@ -112,6 +112,12 @@ DYNAMO_REPORTS: Final = "DEVICE-REPORTS"
 DYNAMO_COUNTS: Final = "COUNTS"
 #: The last judgement of each source of counts; the sort key is from `dynamo_source`.
 DYNAMO_SOURCES: Final = "SOURCES"
+#: The findings that WatchFleet has announced for each unhealthy device; the sort key is the device's id.
+DYNAMO_DEVICE_FINDINGS: Final = "DEVICE-FINDINGS"
+#: Two rows of WatchFleet: the other findings that it has announced, and the progress of its pass over all devices.
+DYNAMO_WATCH_FLEET: Final = "WATCH-FLEET"
+DYNAMO_ANNOUNCED: Final = (DYNAMO_WATCH_FLEET, "ANNOUNCED")
+DYNAMO_HEALTH_SWEEP: Final = (DYNAMO_WATCH_FLEET, "SWEEP")
 #: The sort keys of these four are from `dynamo_task_entry`.
 DYNAMO_DUE_JUDGEMENTS: Final = "DUE-JUDGEMENTS"
 DYNAMO_ATTENTION: Final = "ATTENTION"

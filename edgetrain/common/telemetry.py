@@ -77,6 +77,7 @@ KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
         ),
         "WatchFleetReferenceDistance": Kind("Percent", "The same, from the version's test data.", by_task=True),
         "WatchFleetAlarming": Kind("Count", "Alarming entries of *Needs attention*, each minute while there are any."),
+        "WatchFleetNewFindings": Kind("Count", "Alarming causes that are new, also within an entry that stands."),
     }
 )
 #: Functions that run each minute. They count no cold starts, because each metric has a monthly price.

@@ -1,6 +1,6 @@
 """Histograms of a version's input and answers, and what their comparison shows (ADR 84)."""
 
-from typing import Annotated, Final, Literal, Self
+from typing import Annotated, Final, Literal, Self, get_args
 
 from pydantic import Field, model_validator
 
@@ -9,17 +9,35 @@ from edgetrain.contracts.assessment import TestedBy
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
 
 #: `gaps`: whether a column's cell is empty. `input`: a summary of an image, a window or an array, such as its brightness.
-Subject = Literal["answer", "confidence", "column", "gaps", "input"]
-#: `differs`: from the reference, since its start. `changed`: from its own first days. `outside`: far from all training data.
-DriftState = Literal["learning", "steady", "differs", "changed", "outside"]
+#: `previous`: the previous version's answer for the same input, during a roll-out's stages.
+Subject = Literal["answer", "confidence", "column", "gaps", "input", "previous"]
+#: `outside`: the training data. `stuck`: at one value. `rescaled`: its steps have another size, as after a change of unit.
+FaultKind = Literal["outside", "stuck", "rescaled"]
+#: `differs`: from the reference, since its start. `changed`: from its own first days. Neither is a fault.
+DriftState = Literal["learning", "steady", "differs", "changed", FaultKind]
 Place = Literal["devices", "endpoint"]
 Name = Annotated[str, Field(max_length=limits.DEVICE_COLUMN_CHARACTERS)]
 Count = Annotated[int, Field(ge=1, lt=2**53)]
 Bin = Annotated[int, Field(ge=-limits.MAX_BIN, le=limits.MAX_BIN)]
 #: The category of all that were too rare to be named.
 RARE: Final = ""
+#: The category of a cell that the task does not know, and that of an answer without an object or a sound.
+UNKNOWN: Final = "(unknown)"
+NONE: Final = "(none)"
+#: The summary of sound that is constant during silence.
+LOUDNESS: Final = "log loudness"
+#: The subjects that describe the input's values.
+INPUT_SUBJECTS: Final = ("column", "input")
 #: The source that is not a device. No device's id has a slash.
 ENDPOINT: Final = "/endpoint"
+
+
+class Steps(Contract):
+    """How a number of the input has gone from each example to the next. In a part, each count is 0 or that of all values."""
+
+    repeats: int = Field(default=0, ge=0, lt=2**53, description="How often it has stayed exactly the same.")
+    moves: int = Field(default=0, ge=0, lt=2**53, description="How often it has changed.")
+    size: float = Field(default=0, ge=0, le=1e100, description="The geometric mean of those changes.")
 
 
 class Histogram(Contract):
@@ -37,6 +55,7 @@ class Histogram(Contract):
         lt=2**53,
         description="About how many values the hiding of small groups has moved past a bound.",
     )
+    steps: Steps | None = optional("For numbers of the input. A reference has none.")
 
     @model_validator(mode="after")
     def _has_one_kind(self) -> Self:
@@ -95,6 +114,27 @@ class HistogramDifference(Contract):
     usual_share: float
 
 
+class Fault(Contract):
+    """What is wrong with one column or summary of a source's input."""
+
+    kind: FaultKind
+    name: str
+    factor: float | None = optional("For `rescaled`: the size of its steps, relative to the usual one.")
+
+    @property
+    def cause(self) -> str:
+        """Return what tells it from other faults. That stays the same while the column is faulty in any way."""
+        return f"input {self.name}"
+
+
+class StepHistory(Contract):
+    """The sizes of one number's steps on a source's latest days, oldest first. 0 is a day on which it has hardly moved."""
+
+    usual: tuple[float, ...] = ()
+    #: The days since then, which were all far from the usual ones.
+    odd: tuple[float, ...] = ()
+
+
 class Drift(Contract):
     """The judgement of one day, for a source or for the fleet."""
 
@@ -103,6 +143,12 @@ class Drift(Contract):
     from_reference: HistogramDifference | None = None
     from_baseline: HistogramDifference | None = None
     outside: HistogramDifference | None = None
+    faults: tuple[Fault, ...] | None = optional("All of them. `state` is the kind of the first.")
+
+    @property
+    def is_faulty(self) -> bool:
+        """Return whether the input has a fault, as opposed to a mere change."""
+        return self.state in get_args(FaultKind)
 
 
 class Watch(Contract):
@@ -115,6 +161,10 @@ class Watch(Contract):
     baseline: Counts | None = None
     baseline_days: int = 0
     drift: Drift | None = None
+    #: By the name of a column or summary. A new version continues them.
+    histories: dict[str, StepHistory] = Field(default={}, exclude_if=lambda histories: not histories)
+    #: The names of those that an operator has accepted outside the training data.
+    accepted: tuple[str, ...] = Field(default=(), exclude_if=lambda accepted: not accepted)
 
 
 class WatchRow(Contract):
@@ -141,6 +191,7 @@ class SourceRow(Contract):
     version: int
     drift: Drift | None
     judged_at: str | None
+    accepted: tuple[str, ...] = Field(default=(), exclude_if=lambda accepted: not accepted)
 
 
 class DueJudgement(Contract):
@@ -193,6 +244,30 @@ class Attention(Contract):
     since: str
     is_alarming: bool
     summary: str
+    causes: tuple[str, ...] | None = optional("If it can have several. Each new one is a new finding.")
+
+
+class KnownFindings(Contract):
+    """The state table's row of the findings that WatchFleet has announced: for one device, or for all of `Attention`."""
+
+    causes: tuple[str, ...]
+
+
+class UnhealthyDevices(Contract):
+    """The number of a task's devices that do not do their job, and a sentence about one of them."""
+
+    count: int
+    example: str
+
+
+class HealthSweep(Contract):
+    """The state table's row of WatchFleet's pass over all devices, which takes several ticks in a large fleet."""
+
+    #: The id of the last device that was checked; None between two passes.
+    after: str | None = None
+    #: The earliest start of the next pass, in seconds since 1970.
+    next_at: float = 0
+    found: dict[Identifier, UnhealthyDevices] = Field(default={})
 
 
 class Monitoring(Document):

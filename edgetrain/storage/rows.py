@@ -62,9 +62,13 @@ class TableRows:
         """Return the rows of a partition in order: those whose sort keys begin with `prefix`, or else those that follow `after`."""
         return (_read(item, kind) for item in self.items(partition, prefix, after=after))
 
-    def by_key(self, partition: str, kind: type[Row]) -> Iterator[tuple[str, Row]]:
-        """Return all rows of a partition with their sort keys."""
-        return ((item["SK"]["S"], _read(item, kind)) for item in self.items(partition))
+    def by_key(
+        self, partition: str, kind: type[Row], *, after: str = "", page_rows: int | None = None
+    ) -> Iterator[tuple[str, Row]]:
+        """Return the rows of a partition that follow `after`, with their sort keys. A request reads `page_rows`, or else 1 MB."""
+        return (
+            (item["SK"]["S"], _read(item, kind)) for item in self.items(partition, after=after, page_rows=page_rows)
+        )
 
     def page(
         self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
@@ -158,9 +162,19 @@ class TableRows:
             reply = self._client.get_item(TableName=self._table, Key=row_key(partition, sort), ConsistentRead=True)
         return reply.get("Item")
 
-    def items(self, partition: str, prefix: str = "", *, after: str = "", is_consistent: bool = True) -> Iterator[Any]:
+    def items(
+        self,
+        partition: str,
+        prefix: str = "",
+        *,
+        after: str = "",
+        is_consistent: bool = True,
+        page_rows: int | None = None,
+    ) -> Iterator[Any]:
         """Yield the items of the rows that `all` returns. Without `is_consistent`, they may be slightly out of date."""
         query = self._query(partition, prefix, after) | {"ConsistentRead": is_consistent}
+        if page_rows is not None:
+            query["PaginationConfig"] = {"PageSize": page_rows}
         with translated(f"state table rows {partition}"):
             for page in self._client.get_paginator("query").paginate(**query):
                 yield from page["Items"]

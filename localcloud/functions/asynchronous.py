@@ -9,8 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from localcloud import limits
-from localcloud.functions.interface import InvocationError, Result
+from localcloud.functions.interface import DEFAULT_RETRIES, EventRetries, InvocationError, Result
 
 LOGGER: Final = logging.getLogger(__name__)
 #: A function that fails is retried after one minute, and again after two.
@@ -28,6 +27,7 @@ class Event:
     payload: bytes
     request_id: str
     arrived: float
+    retries: EventRetries
     failures: int = 0
     refusals: int = 0
 
@@ -55,10 +55,10 @@ class EventQueue:
         self._threads: list[threading.Thread] = []
         self._closed = False
 
-    def put(self, function: str, payload: bytes, request_id: str) -> None:
+    def put(self, function: str, payload: bytes, request_id: str, retries: EventRetries = DEFAULT_RETRIES) -> None:
         """Add an event."""
         now = self._clock()
-        self._push(now, Event(function=function, payload=payload, request_id=request_id, arrived=now))
+        self._push(now, Event(function=function, payload=payload, request_id=request_id, arrived=now, retries=retries))
 
     def close(self) -> None:
         """End the threads after their current events. Further calls have no effect."""
@@ -99,6 +99,11 @@ class EventQueue:
 
     def _attempt(self, event: Event) -> tuple[float, Event] | None:
         """Run an event. Return when to retry it, and its updated state, or None."""
+        if self._clock() - event.arrived > event.retries.max_age_seconds:
+            LOGGER.warning(
+                "asynchronous invocation %s of %s is dropped: it is too old", event.request_id, event.function
+            )
+            return None
         try:
             result = self._perform(event)
         except InvocationError as error:
@@ -108,7 +113,7 @@ class EventQueue:
             return None
         if result.function_error is None:
             return None
-        if event.failures >= len(self._retry_seconds):
+        if event.failures >= min(len(self._retry_seconds), event.retries.attempts):
             LOGGER.warning("asynchronous invocation %s of %s failed for good", event.request_id, event.function)
             return None
         due = self._clock() + self._retry_seconds[event.failures]
@@ -118,7 +123,7 @@ class EventQueue:
         transient = error.status in {409, 429} or error.status >= 500
         backoff = min(LAST_BACKOFF_SECONDS, FIRST_BACKOFF_SECONDS * 2.0 ** min(event.refusals, 16))
         due = self._clock() + backoff
-        if not transient or due - event.arrived > limits.LAMBDA_EVENT_AGE_SECONDS:
+        if not transient or due - event.arrived > event.retries.max_age_seconds:
             LOGGER.warning(
                 "asynchronous invocation %s of %s is dropped: %s", event.request_id, event.function, error.message
             )

@@ -116,7 +116,7 @@ class Executor:
         if invocation_type == "RequestResponse":
             return self._perform(configuration, event, request_id, context)
         if invocation_type == "Event":
-            self._events.put(function, event, request_id)
+            self._events.put(function, event, request_id, configuration.event_retries)
         status = 202 if invocation_type == "Event" else 204
         return Result(
             status_code=status,

@@ -7,6 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from localcloud import limits
+
 LATEST: Final = "$LATEST"
 
 
@@ -16,6 +18,17 @@ class LayerContent:
 
     sha256: str
     read: Callable[[], bytes]
+
+
+@dataclass(frozen=True)
+class EventRetries:
+    """How often a failed asynchronous invocation is repeated, and how long one may wait."""
+
+    attempts: int
+    max_age_seconds: float
+
+
+DEFAULT_RETRIES: Final = EventRetries(2, limits.LAMBDA_EVENT_AGE_SECONDS)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,6 +57,7 @@ class FunctionConfiguration:
     revision: str
     storage_mb: int = 512
     reserved_concurrency: int | None = None
+    event_retries: EventRetries = DEFAULT_RETRIES
     require_active: Callable[[], None] = lambda: None
 
     @property

@@ -204,7 +204,13 @@ def _define_fleet_alarms(api: ApiMetrics) -> Mapping[str, AlarmSpec]:
         "ModelNeedsAttention": AlarmSpec(
             metric=api.get_state_metric("WatchFleetAlarming", statistic="Maximum"),
             threshold=1,
-            about="the input or the answers of a version in use have changed, it measures worse, or its schedule has failed",
+            about="a version in use has faulty input or measures worse, a device does not do its job, or a schedule has failed",
+            section="scores-drift",
+        ),
+        "NewFinding": AlarmSpec(
+            metric=api.get_state_metric("WatchFleetNewFindings", statistic="Maximum"),
+            threshold=1,
+            about="something new needs attention, and `edgetrain devices list` names it",
             section="scores-drift",
         ),
         "RolloutHalted": AlarmSpec(

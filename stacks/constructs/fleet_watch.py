@@ -21,10 +21,17 @@ ACCESS: Final = Access(
     models=Objects(reads=(patterns.VERSION_REFERENCES, patterns.SERVED, patterns.MANIFESTS)),
     state_table=(
         Rows(actions=("Query", "GetItem", "PutItem"), partitions=CHANGED),
-        Rows(actions=("Query",), partitions=(*QUEUES, row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_REPORTS)),
+        Rows(
+            actions=("Query",),
+            partitions=(*QUEUES, row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_REPORTS, row_keys.DYNAMO_SOURCES),
+        ),
         Rows(actions=("PutItem",), partitions=(row_keys.DYNAMO_SOURCES, row_keys.DYNAMO_DUE_JUDGEMENTS)),
         Rows(actions=("DeleteItem",), partitions=(*QUEUES, row_keys.DYNAMO_ATTENTION)),
-        Rows(actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES,)),
+        Rows(
+            actions=("BatchGetItem",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SOURCES, patterns.WATCHES)
+        ),
+        Rows(actions=("Query", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_DEVICE_FINDINGS,)),
+        Rows(actions=("GetItem", "PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_WATCH_FLEET,)),
     ),
 )
 

@@ -15,8 +15,9 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, ReceivedCounts
-from edgetrain.federated.fleet.drift import find_outside
+from edgetrain.federated.fleet.drift import has_far_values
 from edgetrain.federated.fleet.histograms import add_counts, trim_counts
+from edgetrain.federated.fleet.steps import hide_few_steps
 from training_jobs.serve.models import Log
 from training_jobs.serve.versions import Version
 
@@ -48,7 +49,7 @@ class CountsWriter:
             own = self._versions[version]
             own.counts = total = add_counts(own.counts, counts)
             is_enough = total.answers >= limits.MIN_COUNTED_ANSWERS
-            if is_enough and now - own.outside_at >= limits.COUNTED_DAY_SECONDS and find_outside(total):
+            if is_enough and now - own.outside_at >= limits.COUNTED_DAY_SECONDS and has_far_values(total):
                 own.outside_at = now
                 rows += [self._make_row(version, None, ends_day=True), self._take(version, ends_day=True)]
             elif counts.answers >= limits.MIN_BATCH_ANSWERS:
@@ -65,7 +66,7 @@ class CountsWriter:
     def _take(self, version: Version, *, ends_day: bool = False) -> ReceivedCounts:
         own = self._versions[version]
         counts, own.counts, own.written_at = own.counts, None, self._now()
-        return self._make_row(version, counts and trim_counts(counts), ends_day=ends_day)
+        return self._make_row(version, counts and trim_counts(_hide_steps(counts)), ends_day=ends_day)
 
     def _make_row(self, version: Version, counts: Counts | None, *, ends_day: bool) -> ReceivedCounts:
         part = CountsPart(id=secrets.token_hex(16), version=version.number, counts=counts, ends_day=ends_day)
@@ -79,6 +80,15 @@ class CountsWriter:
                 self._write(row)
         except Exception as error:  # the caller still gets its answers
             self._log("counts_lost", level="ERROR", error=f"{type(error).__name__}: {error}")
+
+
+def _hide_steps(counts: Counts) -> Counts:
+    """Return counts without the steps of few requests, whose sizes would show their values."""
+    histograms = (
+        one.model_copy(update={"steps": hide_few_steps(one.steps, one.total, limits.MIN_REFERENCE_GROUP)})
+        for one in counts.histograms
+    )
+    return Counts(answers=counts.answers, histograms=tuple(histograms))
 
 
 def _is_due(own: _Unwritten, now: float) -> bool:

@@ -64,9 +64,20 @@ SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
 TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
 #: The fields of a report that earlier deployments refuse, the newest first.
 LATER_REPORT_FIELDS: Final = ({"counts", "answered"}, {"problems", "refused"})
+STEPS_OF_COUNTS: Final = {"counts": {"counts": {"histograms": {"__all__": {"steps"}}}}}
 CONFLICT: Final = 409
 #: The API's error code if the same token has changed something before.
 TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
+
+
+@dataclass(frozen=True)
+class Stage:
+    """What a roll-out in stages asks of a device that shares counts."""
+
+    #: The shortest time between two parts of counts.
+    share_seconds: float
+    #: The previous version, if it should answer the same input.
+    compared_version: int | None
 
 
 @dataclass(frozen=True)
@@ -81,8 +92,7 @@ class Told:
     refusal: str = ""
     #: The seconds between two reports without news, if the API names them.
     report_seconds: float | None = None
-    #: Whether a roll-out in stages is waiting for evidence.
-    is_staged: bool = False
+    stage: Stage | None = None
 
 
 @dataclass(frozen=True)
@@ -139,7 +149,7 @@ class DeviceApi:
             Told,
             seconds=_read_seconds(reply, "retry-after", 0),
             report_seconds=_read_seconds(reply, "x-report-seconds", 0) or None,
-            is_staged=reply.headers.get("x-staged") == "yes",
+            stage=_read_stage(reply),
         )
         if reply.status == 304:
             return told(None, etag)
@@ -151,6 +161,8 @@ class DeviceApi:
         """Report the device's state; to an earlier deployment, without the fields that it refuses. Raises as `model` does."""
         post = partial(self._call, "POST", "/device/reports", headers=JSON | _describe_runtimes())
         reply = post(report.model_dump_json().encode())
+        if _problem(reply.body)[0] == "body_invalid" and report.counts is not None:
+            reply = post(report.model_dump_json(exclude=STEPS_OF_COUNTS).encode())
         omitted = set[str]()
         for fields in LATER_REPORT_FIELDS:
             if _problem(reply.body)[0] == "body_invalid" and (sent := fields & report.model_dump().keys()):
@@ -353,6 +365,13 @@ def _require_success(reply: Answer) -> Answer:
     if reply.status == 429 or reply.status >= 500:
         raise ApiUnavailable(f"the API is temporarily unavailable ({reply.status}: {reason})")
     raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=code)
+
+
+def _read_stage(reply: Answer) -> Stage | None:
+    if reply.headers.get("x-staged") != "yes":
+        return None
+    compared = reply.headers.get("x-compared-version", "")
+    return Stage(_read_seconds(reply, "x-share-seconds", 0), int(compared) if compared.isdecimal() else None)
 
 
 def _read_seconds(reply: Answer, header: str, default: float) -> float:

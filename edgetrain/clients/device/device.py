@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from edgetrain import __version__, limits
-from edgetrain.clients.device.api import DeviceApi
+from edgetrain.clients.device.api import DeviceApi, Stage
 from edgetrain.clients.device.choice import Choice
 from edgetrain.clients.device.doubts import find_doubtful_class, list_doubtful_windows
 from edgetrain.clients.device.health import HealthMonitor, classify_disk_error
@@ -18,9 +18,11 @@ from edgetrain.clients.device.own_model import OwnModel
 from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.clients.device.recordings import find_follower
 from edgetrain.clients.device.scenes import as_rgb
+from edgetrain.clients.device.shadow import Shadow
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.contracts import DeviceReport
 from edgetrain.contracts.devices import DeviceProblem, RefusedInput
+from edgetrain.contracts.drift import Counts
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import ApiRefused, ApiUnavailable, ModelDiverged, ReleaseRefused, RolloutOutdated, UsageError
 from edgetrain.federated.fleet.health import CAUSES, is_serious
@@ -65,7 +67,10 @@ class Device:
         keeper: Keeper | None = None,
     ) -> None:
         """`say` receives messages for people, and `keeper` doubtful images."""
-        self._keeper, self._watcher, self._is_staged = keeper, watcher, False
+        self._keeper = keeper
+        self._watcher = watcher
+        self._stage: Stage | None = None
+        self._shadow = Shadow()
         self.task, self.models, self.queue, self.health = task, models, queue, health
         self._api, self._choice, self._say, self.clock = api, choice, say, clock
         self._image_count = self._errors = 0
@@ -128,14 +133,24 @@ class Device:
         self._image_count += len(inputs)
         seen = Seen(*answer)
         if seen.answers.counts is not None:
-            self._watcher.count(running, seen.answers.counts)
+            self._watcher.count(running, self._add_previous_answers(seen.answers.counts, inputs))
         return seen
+
+    def _add_previous_answers(self, counts: Counts, inputs: Inputs) -> Counts:
+        """Return counts with the previous version's answers for the same inputs, if a stage asks for them and they may be shared."""
+        wanted = self._stage.compared_version if self._stage else None
+        if wanted is None or self._watcher.sharing is None or isinstance(self.models, OwnModel):
+            return counts
+        previous = self.models.open_fallback()
+        if previous is None or previous.version != wanted:
+            return counts
+        return self._shadow.add_answers(counts, previous, inputs)
 
     def end_input(self) -> None:
         """Judge a large input that has ended as a day. A roll-out's stage gets a last report."""
         running = self.models.running
         self._watcher.end_days(running.version if running else None, has_input_ended=True)
-        if self._is_staged:
+        if self._stage:
             self._reported = None
 
     def answer_windows(self, running: Running, windows: Instances) -> Seen | None:
@@ -202,7 +217,8 @@ class Device:
         """
         self.requested_pause = 0
         assigned, missing = self._api.model(self.task, self.models.state.etag, every, may_sleep=may_sleep), None
-        self.requested_pause, self._is_staged = assigned.seconds, assigned.is_staged
+        self.requested_pause = assigned.seconds
+        self._stage = assigned.stage
         try:
             done = self.models.update(assigned, self._api.transfers.download)
             self._obstacle = "own_model" if isinstance(self.models, OwnModel) and self.models.is_overriding else None
@@ -248,8 +264,8 @@ class Device:
             news != self._reported or is_urgent or self.clock() - self._reported_at >= seconds,
         )
         watcher.end_days(news[0])
-        if is_due and self._is_staged:
-            watcher.share_early()
+        if is_due and self._stage:
+            watcher.share_early(self._stage.share_seconds)
         if (part := watcher.release_part()) is None and not is_due:
             return
         report = DeviceReport(
@@ -263,9 +279,7 @@ class Device:
             software=__version__,
             problems=problems,
             refused=refused,
-            answered=watcher.get_answered(running.version)
-            if running and (self._is_staged or watcher.sharing)
-            else None,
+            answered=watcher.get_answered(running.version) if running and (self._stage or watcher.sharing) else None,
         )
         if part is None:
             self._send_report(report)

@@ -246,7 +246,7 @@ class Models:
 
         `cause` is reported to the API, so it must hold nothing of the input.
         """
-        if (previous := self._open_fallback()) is None or not answers(previous):
+        if (previous := self.open_fallback()) is None or not answers(previous):
             return None
         reason = f"it refuses input that version {previous.version} answers: {cause}"
         with self._lock:
@@ -255,7 +255,7 @@ class Models:
             self._fall_back(reason)
         return f"version {previous.version} runs again, because version {running.version} failed: {reason}"
 
-    def _open_fallback(self) -> Running | None:
+    def open_fallback(self) -> Running | None:
         """Return the previous version, if there is one that works. It is loaded when it is first needed."""
         release, compared = self.state.fallback, self._compared
         if release is None:
@@ -270,7 +270,7 @@ class Models:
     def _fails_fallback_too(self, inputs: Inputs) -> bool:
         """Return whether the previous version fails on an input as well, so that the input is at fault."""
         try:
-            if (previous := self._open_fallback()) is not None:
+            if (previous := self.open_fallback()) is not None:
                 previous.answer(inputs)
         except (ModelDiverged, InputInvalid):
             return True

@@ -14,9 +14,9 @@ from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.sharing import Sharing
 from edgetrain.common.text.names import listed
-from edgetrain.contracts.drift import Counts, CountsPart, DriftState, Watch
+from edgetrain.contracts.drift import Counts, CountsPart, Watch
 from edgetrain.errors import DataInvalid
-from edgetrain.federated.fleet.drift import advance_watch, find_outside
+from edgetrain.federated.fleet.drift import advance_watch, has_far_values
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, trim_counts
 
@@ -25,7 +25,7 @@ STORE_SECONDS: Final = 60
 MAX_VERSIONS: Final = 2
 #: Without a network, older parts are dropped.
 MAX_WAITING_PARTS: Final = 14
-UNUSUAL: Final = ("differs", "changed", "outside")
+USUAL: Final = ("learning", "steady")
 
 
 class VersionCounts(BaseModel):
@@ -41,6 +41,8 @@ class VersionCounts(BaseModel):
     unsent: Counts | None = None
     #: Whether parts were made since the last one that ended a day.
     has_open_day: bool = False
+    #: When a part was last made for a roll-out's stage.
+    shared_early_at: float = 0
 
 
 class StoredCounts(BaseModel):
@@ -68,7 +70,8 @@ class Watcher:
         self._file, self._disk, self._say = folder / "counts.json", disk, say
         self.sharing, self._day_seconds, self._clock = sharing, day_seconds, clock
         self._lock = threading.RLock()
-        self._told: dict[int, DriftState] = {}
+        #: By version: the state and the faults that the owner has last heard of.
+        self._told: dict[int, set[str]] = {}
         self._state, self._failure = self._read(), ""
         self._stored, self._stored_at = self._state.model_dump_json(), clock()
         if (min_group := sharing.min_group if sharing else None) != self._state.min_group:
@@ -89,7 +92,7 @@ class Watcher:
             own.answered += counts.answers
             own.latest = latest = add_counts(own.latest, counts)
             if latest.answers >= limits.MIN_COUNTED_ANSWERS:
-                if self._told.get(running.version) != "outside" and find_outside(latest):
+                if "outside" not in self._told.get(running.version, ()) and has_far_values(latest):
                     own.latest = None
                     self._end_day(own)
                     own.latest = latest
@@ -111,11 +114,15 @@ class Watcher:
         own = self._state.versions.get(version)
         return 0 if own is None else own.answered
 
-    def share_early(self) -> None:
-        """Make a part of what is unsent before its day ends, if that is enough. A roll-out's stage waits for it."""
+    def share_early(self, seconds: float) -> None:
+        """Make a part of what is unsent before its day ends, if that is enough, at most once in `seconds`. A stage waits for it."""
         with self._lock:
+            now = self._clock()
             for own in self._state.versions.values():
-                self._make_part(own, ends_day=False)
+                if own.unsent is not None and abs(now - own.shared_early_at) >= seconds:
+                    self._make_part(own, ends_day=False)
+                    if own.unsent is None:
+                        own.shared_early_at = now
 
     def release_part(self) -> CountsPart | None:
         """Return the oldest part that may leave. It is stored first, or a restart could put its answers into a second part."""
@@ -165,11 +172,13 @@ class Watcher:
         """Return a version's counts, and make them the newest. Those with other bins are dropped."""
         state, number = self._state, running.version
         reference = None if running.predictor.reference is None else running.predictor.reference.counts
+        newest = next(reversed(state.versions.values()), None)
         own = state.versions.pop(number, None)
         if own is not None and (own.release, own.reference is None) != (running.release, reference is None):
             own, state.waiting = None, [part for part in state.waiting if part.version != number]
         if own is None:
-            own = VersionCounts(release=running.release, reference=reference, watch=Watch(version=number))
+            watch = Watch(version=number, histories=newest.watch.histories if newest else {})
+            own = VersionCounts(release=running.release, reference=reference, watch=watch)
             if left_out := running.predictor.monitor.left_out:
                 self._say(
                     f"version {number} has too many columns or labels to count all, so these are not watched: {listed(left_out)}"
@@ -193,12 +202,15 @@ class Watcher:
         if _count_today(own) < limits.MIN_COUNTED_ANSWERS:
             return
         self._add_latest(own)
-        was_unusual = own.watch.drift is not None and own.watch.drift.state in UNUSUAL
+        was_unusual = own.watch.drift is not None and own.watch.drift.state not in USUAL
         own.watch, own.day_began_at = advance_watch(own.watch, None, own.reference, ends_day=True), None
         drift, version = own.watch.drift, own.watch.version
-        if drift is not None and drift.state != self._told.get(version):
-            self._told[version] = drift.state
-            if was_unusual or drift.state in UNUSUAL:
+        if drift is not None and (news := {drift.state, *(one.cause for one in drift.faults or ())}) != self._told.get(
+            version
+        ):
+            self._told = {number: told for number, told in self._told.items() if number in self._state.versions}
+            self._told[version] = news
+            if was_unusual or drift.state not in USUAL:
                 self._say(f"with version {version}, this device {describe_drift(drift)}")
         self._make_part(own, ends_day=True)
 

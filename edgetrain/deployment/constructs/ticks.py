@@ -18,7 +18,8 @@ from edgetrain.deployment.constructs.least_privilege_function import LeastPrivil
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
 
-TIMEOUT: Final = Duration.minutes(5)
+#: A call neither runs nor waits for longer than until the next one, and is not retried, so calls cannot pile up.
+INTERVAL: Final = Duration.seconds(limits.TICK_SECONDS)
 
 
 def create_tick(
@@ -48,13 +49,15 @@ def create_tick(
         storage=storage,
         environment=environment,
         memory_mb=limits.TICK_MEMORY_MB,
-        timeout=TIMEOUT,
+        timeout=INTERVAL,
         lambdas=lambdas,
         is_traced=False,
     )
-    call = targets.LambdaFunction(tick.function, event=events.RuleTargetInput.from_object({}))
-    every = events.Schedule.rate(Duration.seconds(limits.TICK_SECONDS))
-    events.Rule(scope, f"{name}Tick", schedule=every, targets=[call])
+    tick.function.configure_async_invoke(retry_attempts=0, max_event_age=INTERVAL)
+    call = targets.LambdaFunction(
+        tick.function, event=events.RuleTargetInput.from_object({}), retry_attempts=0, max_event_age=INTERVAL
+    )
+    events.Rule(scope, f"{name}Tick", schedule=events.Schedule.rate(INTERVAL), targets=[call])
     named = CfnOutput(scope, f"{name}FunctionOutput", value=tick.function.function_name)
     named.override_logical_id(f"{output or name}Function")
     return tick

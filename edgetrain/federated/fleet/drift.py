@@ -1,4 +1,4 @@
-"""Judge whether a source's input or answers have changed, and whether the fleet's have (ADR 84).
+"""Judge a source's day, and the days of a fleet together: a fault is alarming, and a change is only shown (ADR 84).
 
 Devices differ from each other, and so from the reference. A change is therefore measured from a source's own first days, its baseline.
 """
@@ -8,16 +8,24 @@ from functools import reduce
 from typing import Final, Literal, NamedTuple
 
 from edgetrain import limits
-from edgetrain.contracts.drift import Counts, Drift, DriftState, Histogram, HistogramDifference, Watch
-from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_differences, list_grids
+from edgetrain.contracts.drift import (
+    INPUT_SUBJECTS,
+    LOUDNESS,
+    NONE,
+    Counts,
+    Drift,
+    DriftState,
+    Fault,
+    HistogramDifference,
+    StepHistory,
+    Watch,
+)
+from edgetrain.federated.fleet.coverage import list_outside
+from edgetrain.federated.fleet.histograms import add_counts, list_differences, list_grids, select_subjects
+from edgetrain.federated.fleet.steps import extend_history, find_step_fault
 
-#: Bins beyond this one are more than 11 standard deviations from the training data's mean.
-FAR_BIN: Final = 12
-#: Such values are new if their share exceeds a multiple of the baseline's by this much, and if they are enough.
-NEW_FAR_SHARE: Final = 0.04
-NEW_FAR_FACTOR: Final = 4
-MIN_NEW_FAR_VALUES: Final = 20
-CHANGED: Final = ("changed", "outside")
+#: A number with this share of the reference in one bin, such as rain, may stand still for any time.
+RESTING_SHARE: Final = 0.8
 
 
 class FleetDrift(NamedTuple):
@@ -29,51 +37,58 @@ class FleetDrift(NamedTuple):
     is_alarming: bool
 
 
-def find_outside(counts: Counts, baseline: Counts | None = None) -> HistogramDifference | None:
-    """Return the first column or summary with values far from the training data, with its share within the `bounds`.
-
-    They have to be most of its values, or many more than in the `baseline`: a new unit moves few values of a column that is mostly zero.
-    """
-    usual = {(one.subject, one.name): _count_far(one) / one.total for one in (baseline.histograms if baseline else ())}
-    for one in counts.histograms:
-        far, least = _count_far(one) / one.total, limits.DRIFT_OUTSIDE_SHARE
-        if (one.subject, one.name) in usual and _count_far(one) >= MIN_NEW_FAR_VALUES:
-            least = min(least, NEW_FAR_SHARE + NEW_FAR_FACTOR * usual[one.subject, one.name])
-        if one.subject in ("column", "input") and one.scale is not None and far >= least:
-            bounds = compute_edge(one, -FAR_BIN), compute_edge(one, FAR_BIN + 1)
-            return HistogramDifference(
-                subject=one.subject, name=one.name, distance=far, bounds=bounds, share=1 - far, usual_share=1
-            )
-    return None
-
-
 def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None, *, ends_day: bool) -> Watch:
     """Add counts to a source's day, and judge the day if it ends. A day with too few answers continues."""
-    today = watch.today if counts is None else add_counts(watch.today, counts)
+    today = watch.today
+    if counts is not None:
+        today = add_counts(today, select_subjects(counts, "answer", "confidence", "gaps", *INPUT_SUBJECTS))
     if today is None or not ends_day or today.answers < limits.MIN_COUNTED_ANSWERS:
         return watch.model_copy(update={"today": today})
-    baseline, days = watch.baseline, watch.baseline_days
-    if watch.last_day and watch.drift and watch.drift.state not in CHANGED and days < limits.BASELINE_DAYS:
-        baseline, days = add_counts(baseline, watch.last_day), days + 1
-    ended = Watch(version=watch.version, last_day=today, baseline=baseline, baseline_days=days)
-    return ended.model_copy(update={"drift": _judge_days([ended], reference, find_outside(today, baseline))})
+    fields: dict[str, object] = {"today": None, "last_day": today}
+    if watch.last_day and watch.drift and not has_changed(watch.drift) and watch.baseline_days < limits.BASELINE_DAYS:
+        fields |= {"baseline": add_counts(watch.baseline, watch.last_day), "baseline_days": watch.baseline_days + 1}
+    ended = watch.model_copy(update=fields)
+    judged = _drop_silence(today)
+    histories = {
+        one.name: extend_history(watch.histories.get(one.name, StepHistory()), one.steps, one.total)
+        for one in judged.histograms
+        if one.steps is not None
+    }
+    outside = list_outside(judged, reference, ended.baseline, watch.accepted)
+    drift = _judge_days([ended], reference)
+    if faults := _list_faults(outside, histories, reference):
+        drift = drift.model_copy(
+            update={"state": faults[0].kind, "faults": faults, "outside": next(iter(outside), None)}
+        )
+    return ended.model_copy(update={"drift": drift, "histories": histories})
+
+
+def has_far_values(counts: Counts) -> bool:
+    """Return whether so many values are far from the training data that they are judged at once, before their day ends."""
+    return bool(list_outside(_drop_silence(counts)))
+
+
+def has_changed(drift: Drift) -> bool:
+    """Return whether a day was unlike the source's first days, with a fault or without."""
+    return drift.state == "changed" or drift.is_faulty
 
 
 def judge_fleet(watches: Mapping[str, Watch], reference: Counts | None) -> FleetDrift:
-    """Judge the last days of one version's sources. The fleet has changed if most have, or if the others have together."""
+    """Judge the last days of one version's sources. A fault of any source is alarming.
+
+    The fleet has changed if most sources have, or if the others have together. It has a fault if most have one.
+    """
     judged = {source: watch.drift for source, watch in watches.items() if watch.drift is not None}
-    changed = {source: drift for source, drift in judged.items() if drift.state in CHANGED}
-    is_most = 2 * len(changed) > len(judged)
-    outside = next((drift.outside for drift in changed.values() if is_most and drift.outside), None)
-    whole = _judge_days([watches[source] for source in judged], reference, outside)
-    others = [watches[source] for source in judged if source not in changed]
-    if is_most or (whole.state == "changed" and _judge_days(others, None).state == "changed"):
-        return FleetDrift(whole, "fleet", tuple(changed), is_alarming=True)
-    if not changed:
-        return FleetDrift(whole, "none", (), is_alarming=False)
-    severe = sum(_reaches(one.outside or one.from_baseline, limits.DRIFT_SEVERE) for one in changed.values())
-    is_alarming = whole.state == "changed" or severe >= limits.DRIFT_SEVERE_SHARE * len(judged)
-    return FleetDrift(whole, "devices", tuple(changed), is_alarming)
+    changed = tuple(source for source, drift in judged.items() if has_changed(drift))
+    faulty = [drift for drift in judged.values() if drift.is_faulty]
+    whole = _judge_days([watches[source] for source in judged], reference)
+    if 2 * len(faulty) > len(judged):
+        first = faulty[0]
+        whole = whole.model_copy(update={"state": first.state, "faults": first.faults, "outside": first.outside})
+    others = [watches[source] for source, drift in judged.items() if not has_changed(drift)]
+    if 2 * len(changed) > len(judged) or (whole.state == "changed" and _judge_days(others, None).state == "changed"):
+        return FleetDrift(whole, "fleet", changed, is_alarming=bool(faulty))
+    return FleetDrift(whole, "devices" if changed else "none", changed, is_alarming=bool(faulty))
 
 
 def measure_change(drift: Drift) -> float:
@@ -82,13 +97,30 @@ def measure_change(drift: Drift) -> float:
     return 0 if cause is None else cause.distance
 
 
-def _count_far(histogram: Histogram) -> int:
-    return sum(count for index, count in histogram.bins.items() if abs(index) > FAR_BIN)
+def _drop_silence(day: Counts) -> Counts:
+    """Return a day without its loudness, if most of it was silent. Training data have little silence, but it is no fault."""
+    silent = sum(one.categories.get(NONE, 0) for one in day.histograms if one.subject == "answer")
+    if 2 * silent < day.answers:
+        return day
+    return Counts(answers=day.answers, histograms=tuple(one for one in day.histograms if one.name != LOUDNESS))
 
 
-def _judge_days(
-    watches: Sequence[Watch], reference: Counts | None, outside: HistogramDifference | None = None
-) -> Drift:
+def _list_faults(
+    outside: Sequence[HistogramDifference], histories: Mapping[str, StepHistory], reference: Counts | None
+) -> tuple[Fault, ...]:
+    """Return one fault for each faulty column or summary. Those outside the training data come first."""
+    faults = {one.name: Fault(kind="outside", name=one.name) for one in outside}
+    known = reference.histograms if reference else ()
+    resting = {one.name for one in known if max(one.bins.values(), default=0) >= RESTING_SHARE * one.total}
+    for name, history in histories.items():
+        fault = find_step_fault(name, history)
+        if fault is not None and not (fault.kind == "stuck" and name in resting):
+            faults.setdefault(name, fault)
+    return tuple(faults.values())
+
+
+def _judge_days(watches: Sequence[Watch], reference: Counts | None) -> Drift:
+    """Compare the sources' last days together with their baselines, and with the reference."""
     days = [watch.last_day for watch in watches if watch.last_day]
     pairs = [(watch.last_day, watch.baseline) for watch in watches if watch.last_day and watch.baseline]
     threshold = limits.DRIFT_OF_FLEET if len(pairs) >= limits.MIN_FLEET_SOURCES else limits.DRIFT_OF_SOURCE
@@ -97,16 +129,12 @@ def _judge_days(
     if reference is not None and days:
         from_reference = _find_cause([(_pool_days(days, reference), reference)], limits.DRIFT_OF_SOURCE)
     state: DriftState = "steady" if pairs else "learning"
-    if outside is not None:
-        state = "outside"
-    elif _reaches(from_baseline, threshold):
+    if _reaches(from_baseline, threshold):
         state = "changed"
     elif _reaches(from_reference, limits.DRIFT_OF_SOURCE):
         state = "differs"
     answers = sum(day.answers for day in days)
-    return Drift(
-        state=state, answers=answers, from_reference=from_reference, from_baseline=from_baseline, outside=outside
-    )
+    return Drift(state=state, answers=answers, from_reference=from_reference, from_baseline=from_baseline)
 
 
 def _pool_days(days: Sequence[Counts], reference: Counts) -> Counts:

@@ -4,17 +4,17 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from edgetrain.contracts.drift import RARE, Drift, HistogramDifference, Place
-from edgetrain.federated.fleet.drift import CHANGED, FleetDrift
+from edgetrain.common.text.names import listed
+from edgetrain.contracts.drift import RARE, Drift, Fault, HistogramDifference, Place
+from edgetrain.federated.fleet.drift import FleetDrift
 
 BLIND_SPOT: Final = "Counts cannot see labels that change their meaning: only an evaluation on new labels can"
 
 
 def describe_drift(drift: Drift) -> str:
     """Return a day's judgement as the rest of a sentence after a singular subject, such as "has changed: …", without a full stop."""
-    if drift.state == "outside" and drift.outside is not None:
-        share = _describe_share(drift.outside, drift.answers)
-        return f"gets input far outside the training data: {share}, and nearly always in training"
+    if drift.is_faulty:
+        return _describe_faults(drift)
     if drift.state == "changed" and drift.from_baseline is not None:
         usual = _format_share(drift.from_baseline.usual_share)
         return f"has changed: {_describe_share(drift.from_baseline, drift.answers)}, usually {usual}"
@@ -35,11 +35,35 @@ def describe_fleet(place: Place, fleet: FleetDrift, names: Sequence[str], change
         return "No device has recent counts."
     if len(names) == 1:
         return f"Device {names[0]} {describe_drift(fleet.drift)}."
-    if not changed or (fleet.scope == "fleet" and fleet.drift.state in CHANGED):
+    if faulty := [name for name, drift in changed if drift.is_faulty]:
+        others = "It is the only one" if len(faulty) == 1 else f"Faults show on {len(faulty):,}"
+        named = "" if len(faulty) == 1 else f": {listed(faulty)}"
+        return f"Device {faulty[0]} {describe_drift(changed[0][1])}. {others} of {len(names):,} devices{named}."
+    if not changed or (fleet.scope == "fleet" and fleet.drift.state == "changed"):
         return f"The fleet of {len(names):,} devices {describe_drift(fleet.drift)}."
     name, drift = changed[0]
     others = "It is the only one" if len(changed) == 1 else f"Changes show on {len(changed):,}"
     return f"Device {name} {describe_drift(drift)}. {others} of {len(names):,} devices."
+
+
+def _describe_faults(drift: Drift) -> str:
+    """Describe a day's first fault, and name the columns of the others."""
+    faults = drift.faults or ()
+    if drift.outside is None:
+        first = _describe_steps(faults[0])
+    else:
+        share = _describe_share(drift.outside, drift.answers)
+        usual = "nearly always" if drift.outside.bounds else "hardly ever"
+        first = f"gets input far outside the training data: {share}, and {usual} in training"
+    if others := [f"{one.name} ({one.kind})" for one in faults[1:]]:
+        return f"{first}; also faulty: {listed(others)}"
+    return first
+
+
+def _describe_steps(fault: Fault) -> str:
+    if fault.factor is None:
+        return f"may have a stuck sensor: {fault.name} used to move, and now keeps one value"
+    return f"may get another unit: {fault.name} moves in steps of {fault.factor:,g} times the usual size"
 
 
 def _describe_share(difference: HistogramDifference, answers: int) -> str:

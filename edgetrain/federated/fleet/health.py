@@ -7,7 +7,6 @@ from edgetrain import limits
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.devices import DeviceHealth, DeviceProblem, Health, RefusalCause, RefusedInput
 from edgetrain.contracts.drift import DriftState, SourceRow
-from edgetrain.federated.fleet.drift import CHANGED
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
 
@@ -51,7 +50,7 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
     if rollout and is_behind and not reasons and reported_at > datetime.fromisoformat(rollout.changed_at):
         reasons.append(f"it has not installed version {assigned}: its log has the reason")
     drift, summary = _summarize_drift(source)
-    if summary is not None and drift in CHANGED:
+    if summary and source and source.drift and source.drift.is_faulty:
         reasons.append(summary)
     health: Health = "healthy"
     if reasons or (refused is not None and is_serious(refused)):
@@ -72,6 +71,20 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
         drift=drift,
         drift_summary=summary,
     )
+
+
+def list_causes(row: ReportRow, rollout: Rollout, now: float) -> list[str]:
+    """Return why a report is unhealthy, in words that stay the same while the cause lasts.
+
+    An owner's own model is a choice, and no such cause.
+    """
+    health = assess_health(row, rollout, now)
+    causes = [reason for reason in health.reasons if reason != PROBLEMS["own_model"]]
+    if health.refused is not None:
+        causes.pop()  # the last reason, whose numbers change with each report
+        if is_serious(health.refused):
+            causes.append(f"it refuses input: {describe_cause(health.refused.cause, health.refused.columns)}")
+    return causes
 
 
 def _summarize_drift(source: SourceRow | None) -> tuple[DriftState | None, str | None]:

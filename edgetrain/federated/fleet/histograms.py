@@ -8,7 +8,8 @@ from itertools import accumulate
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.contracts.drift import RARE, Counts, Histogram, HistogramDifference
+from edgetrain.contracts.drift import RARE, Counts, Histogram, HistogramDifference, Subject
+from edgetrain.federated.fleet.steps import add_steps, hide_few_steps
 
 #: A number's bin is `round(RESOLUTION * asinh((value - centre) / scale))`: even near the centre, and logarithmic far from it.
 RESOLUTION: Final = 4
@@ -49,8 +50,19 @@ def add_counts(first: Counts | None, second: Counts) -> Counts:
             fields["bins"] = Counter(known.bins) + Counter(one.bins)
             fields["categories"] = Counter(known.categories) + Counter(one.categories)
             fields["blur"] = math.hypot(known.blur, one.blur)
+            fields["steps"] = add_steps(known.steps, one.steps)
         sums[one.subject, one.name] = Histogram(**fields)
     return Counts(answers=first.answers + second.answers, histograms=tuple(sums.values()))
+
+
+def select_subjects(counts: Counts, *subjects: str) -> Counts:
+    """Return counts with only the histograms of these subjects."""
+    return Counts(answers=counts.answers, histograms=tuple(one for one in counts.histograms if one.subject in subjects))
+
+
+def rename_subject(counts: Counts, subject: Subject, renamed: Subject) -> tuple[Histogram, ...]:
+    """Return the histograms of one subject as those of another."""
+    return tuple(one.model_copy(update={"subject": renamed}) for one in counts.histograms if one.subject == subject)
 
 
 def trim_counts(counts: Counts) -> Counts:
@@ -68,6 +80,7 @@ def hide_small_groups(counts: Counts, min_group: int) -> Counts:
                 "bins": _merge_bins(one.bins, min_group),
                 "categories": _merge_rare(one.categories, min_group),
                 "blur": min_group - 1.0,
+                "steps": hide_few_steps(one.steps, one.total, min_group),
             }
         )
         for one in counts.histograms
@@ -133,14 +146,14 @@ def _average_bins(histograms: Sequence[Histogram], grid: Histogram) -> dict[int,
             if (one.centre, one.scale) == (grid.centre, grid.scale):
                 shares[index] += count / total
                 continue
-            low, high = (_locate(grid, compute_edge(one, at)) for at in (index, index + 1))
+            low, high = (locate_value(grid, compute_edge(one, at)) for at in (index, index + 1))
             high = max(high, math.nextafter(low, math.inf))
             for at in range(math.floor(low), math.ceil(high)):
                 shares[at] += count / total * ((min(high, at + 1) - max(low, at)) / (high - low))
     return shares
 
 
-def _locate(grid: Histogram, value: float) -> float:
+def locate_value(grid: Histogram, value: float) -> float:
     """Return a number's bin, with its place in that bin as the fraction."""
     place = RESOLUTION * math.asinh((value - grid.centre) / (grid.scale or 1))
     return min(max(place, -limits.MAX_BIN), limits.MAX_BIN) + 0.5

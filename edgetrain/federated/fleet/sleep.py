@@ -10,7 +10,7 @@ from edgetrain.contracts import Rollout
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.federated.fleet.pace import MIN_RATE, UNKNOWN_TASK, Census
 
-#: Each stage of a roll-out gets at least this many reports from a device.
+#: Each stage of a roll-out gets at least this many reports from a device, and in each wait at most this many early parts of counts.
 REPORTS_PER_STAGE: Final = 4
 
 

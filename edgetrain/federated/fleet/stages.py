@@ -1,42 +1,20 @@
 """Judge the stage of a roll-out by its devices' reports and counts, and advance or halt it (ADR 87)."""
 
-from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Sequence
 from datetime import datetime
-from functools import reduce
-from typing import Final, Literal, NamedTuple
+from typing import Final
 
 from edgetrain import limits
-from edgetrain.common.text.figures import counted, plain
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.devices import Stages
-from edgetrain.contracts.drift import RARE, Counts, HistogramDifference, WatchRow
 from edgetrain.federated.fleet.health import describe_cause, is_serious
-from edgetrain.federated.fleet.histograms import add_counts, list_differences, list_grids, shorten_name
 from edgetrain.federated.fleet.rollouts import compute_first_percent, is_chosen, set_percent
+from edgetrain.federated.fleet.stage_answers import Evidence, Verdict, judge_answers
 
 #: Causes of refused input that no version can change.
 OWN_FAULTS: Final = ("unreadable", "camera", "gaps")
-
-
-@dataclass(frozen=True)
-class Evidence:
-    """What is known of a task's devices. `new` and `old` have their counts with the roll-out's two versions, by id."""
-
-    enrolled: frozenset[str]
-    reports: Sequence[ReportRow]
-    new: Mapping[str, WatchRow]
-    old: Mapping[str, WatchRow]
-    #: That of the previous version. Only a first roll-out uses the version's own, because a constant model matches that.
-    reference: Counts | None
-
-
-class Verdict(NamedTuple):
-    """The judgement of a stage, with the reason unless it passes."""
-
-    outcome: Literal["pass", "wait", "halt"]
-    reason: str = ""
 
 
 def is_check_due(stages: Stages, now: datetime) -> bool:
@@ -86,7 +64,7 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
         return Verdict("halt", f"{len(refusals):,} of its {counted(len(chosen), 'device')} refused input: {cause}")
     verdict = Verdict("pass")
     if stages.plan.needs_counts:
-        verdict = _judge_counts(order.previous, stages, evidence, chosen)
+        verdict = judge_answers(order.previous, stages, evidence, chosen)
     elif (answers := sum(row.report.answered or 0 for row in running)) < limits.MIN_STAGE_ANSWERS:
         verdict = Verdict(
             "wait", f"its devices have reported {answers} of the {limits.MIN_STAGE_ANSWERS} answers needed"
@@ -96,90 +74,6 @@ def judge_stage(rollout: Rollout, stages: Stages, evidence: Evidence) -> Verdict
             "wait", f"{len(running):,} of its {counted(len(chosen), 'device')} reported running it in this stage"
         )
     return verdict
-
-
-def _judge_counts(previous: int | None, stages: Stages, evidence: Evidence, chosen: set[str]) -> Verdict:
-    """Pass answers that look like any of the usual ones: a version that mends a drift differs from the recent ones."""
-    if chosen.isdisjoint({*evidence.new, *evidence.old}):
-        return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)")
-    new, changed = (
-        _collect_counts(evidence.new, chosen, stages),
-        frozenset(map(shorten_name, stages.changed_classes or ())),
-    )
-    answers = sum(_count_comparable(counts, changed) for counts in new.values())
-    if answers < limits.MIN_STAGE_ANSWERS:
-        needed = f"{answers} of the {limits.MIN_STAGE_ANSWERS} answers needed"
-        return Verdict("wait", f"its devices have counted {needed}{' in classes of both versions' if changed else ''}")
-    found: dict[str, HistogramDifference] = {}
-    for name, pairs in _pair_counts(previous, new, stages, evidence, chosen).items():
-        # With few counts, their allowance would let any version pass.
-        if (
-            min(sum(_count_comparable(pair[side], changed) for pair in pairs) for side in (0, 1))
-            < limits.MIN_STAGE_ANSWERS
-        ):
-            continue
-        kept = ((_keep_answers(now), _keep_answers(usual)) for now, usual in pairs)
-        # Small parts with many classes hide them all. But a hidden class is rare, so they are still unlike a constant answer.
-        if differences := list_differences(kept, 1 / limits.MIN_PART_GROUPS, changed):
-            found[name] = differences[0]
-    if not found:
-        return Verdict(
-            "wait", f"neither devices nor a test set have {limits.MIN_STAGE_ANSWERS} answers to compare with"
-        )
-    nearest = min(found, key=lambda name: found[name].distance)
-    if found[nearest].distance < limits.STAGE_DISTANCE:
-        return Verdict("pass")
-    return Verdict("halt", f"{_describe_difference(found[nearest])} {nearest}")
-
-
-def _pair_counts(
-    previous: int | None, new: Mapping[str, Counts], stages: Stages, evidence: Evidence, chosen: set[str]
-) -> dict[str, list[tuple[Counts, Counts]]]:
-    """Return the new version's counts beside each kind of usual ones, by the words for that kind."""
-    whole = reduce(add_counts, new.values())
-    own = [(counts, evidence.old[device].watch) for device, counts in new.items() if device in evidence.old]
-    pairs = {
-        f"on the same devices' last day with version {previous}": [
-            (counts, day) for counts, watch in own if (day := watch.last_day or watch.today)
-        ],
-        f"in the same devices' first days with version {previous}": [
-            (counts, watch.baseline) for counts, watch in own if watch.baseline
-        ],
-    }
-    if others := _collect_counts(evidence.old, set(evidence.enrolled) - chosen, stages):
-        pairs["on the other devices"] = [(whole, reduce(add_counts, others.values()))]
-    if evidence.reference is not None:
-        pairs[f"in the test of version {previous}" if previous else "in its test"] = [(whole, evidence.reference)]
-    return pairs
-
-
-def _collect_counts(rows: Mapping[str, WatchRow], devices: set[str], stages: Stages) -> dict[str, Counts]:
-    """Return what these devices have counted in the current stage, without any whose bins differ from those of most."""
-    current = (row for row in rows.values() if row.source in devices and row.stage_began_at == stages.began_at)
-    by_grids = defaultdict[object, dict[str, Counts]](dict)
-    for row in current:
-        if row.stage:
-            by_grids[frozenset(list_grids(row.stage).items())][row.source] = row.stage
-    return max(by_grids.values(), key=len) if by_grids else {}
-
-
-def _count_comparable(counts: Counts, changed: frozenset[str]) -> int:
-    """Return the number of answers whose class both versions surely have. Hidden answers may be of the `changed` classes."""
-    classes = [one.categories for one in counts.histograms if (one.subject, one.name) == ("answer", "")]
-    shown = sum(count for one in classes for name, count in one.items() if name in changed)
-    hidden = sum(one.get(RARE, 0) for one in classes)
-    return counts.answers - shown - min(hidden, len(changed) * counts.answers // limits.MIN_PART_GROUPS)
-
-
-def _keep_answers(counts: Counts) -> Counts:
-    """Return only the histograms of answers."""
-    return counts.model_copy(update={"histograms": tuple(one for one in counts.histograms if one.subject == "answer")})
-
-
-def _describe_difference(found: HistogramDifference) -> str:
-    value = f"between {plain(found.bounds[0])} and {plain(found.bounds[1])}" if found.bounds else repr(found.category)
-    label = f" for {found.name}" if found.name else ""
-    return f"{100 * found.share:.0f} % of its answers{label} are {value}, against {100 * found.usual_share:.0f} %"
 
 
 def _list_active(stages: Stages, evidence: Evidence) -> list[ReportRow]:

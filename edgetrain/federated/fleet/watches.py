@@ -7,7 +7,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.contracts.drift import ENDPOINT, Counts, ReceivedCounts, Watch, WatchRow
 from edgetrain.federated.fleet.drift import advance_watch
-from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_grids
+from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_grids, select_subjects
 
 #: The ids of so many parts are kept, to ignore one that a source repeats, or that two ticks have read.
 MAX_REMEMBERED_PARTS: Final = 100
@@ -15,6 +15,12 @@ MAX_REMEMBERED_PARTS: Final = 100
 MAX_COUNT: Final = 2**40
 #: DynamoDB takes 400 KB.
 MAX_ROW_BYTES: Final = 380_000
+
+
+def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
+    """Return a row without counts for a part's source and version. It continues the steps of the source's `earlier` row."""
+    watch = Watch(version=received.part.version, histories=earlier.watch.histories if earlier else {})
+    return WatchRow(source=received.source, watch=watch, updated_at=received.received_at)
 
 
 def add_part(
@@ -30,7 +36,7 @@ def add_part(
         return row
     added = (*(row.added if row else ()), part.id)[-MAX_REMEMBERED_PARTS:]
     if row is None or (part.counts is not None and _has_other_grid(row.watch, part.counts)):
-        row = WatchRow(source=received.source, watch=Watch(version=part.version), updated_at=at)
+        row = start_row(received, row)
     if part.counts is not None:
         _check_magnitudes(add_counts(row.watch.today, part.counts))
     began_at, arrival = row.day_began_at or at, datetime.fromisoformat(at)
@@ -44,16 +50,6 @@ def add_part(
     if (size := len(row.model_dump_json().encode())) > MAX_ROW_BYTES:
         raise ValueError(f"the sums have {size:,} bytes: expected at most {MAX_ROW_BYTES:,}")
     return row
-
-
-def drop_inputs(row: WatchRow) -> WatchRow:
-    """Return a row with only the histograms of answers. A large fleet's whole rows would not fit into memory."""
-    days = {name: _select_answers(counts) for name, counts in row.watch if isinstance(counts, Counts)}
-    return row.model_copy(update={"watch": row.watch.model_copy(update=days), "added": ()})
-
-
-def _select_answers(counts: Counts) -> Counts:
-    return Counts(answers=counts.answers, histograms=tuple(one for one in counts.histograms if one.subject == "answer"))
 
 
 def _has_other_grid(watch: Watch, counts: Counts) -> bool:
@@ -75,5 +71,5 @@ def _check_magnitudes(counts: Counts) -> None:
 def _add_to_stage(row: WatchRow, counts: Counts, began_at: str) -> WatchRow:
     """Add the histograms of the answers to those of the stage that began at this time."""
     earlier = row.stage if row.stage_began_at == began_at else None
-    stage = add_counts(earlier, _select_answers(counts))
+    stage = add_counts(earlier, select_subjects(counts, "answer", "previous"))
     return row.model_copy(update={"stage": stage, "stage_began_at": began_at})

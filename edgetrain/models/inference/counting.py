@@ -8,14 +8,14 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts.drift import Counts, Reference
+from edgetrain.contracts.drift import INPUT_SUBJECTS, UNKNOWN, Counts, Reference
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import RESOLUTION, shorten_name
 from edgetrain.inputs.encoders import LazyExamples
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Fence, Outliers, build_fence
-from edgetrain.models.inference.quantities import PIECE_NUMBERS, UNKNOWN, InputMeter, Quantity, measure_answers
+from edgetrain.models.inference.quantities import PIECE_NUMBERS, InputMeter, Quantity, measure_answers
 
 #: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category besides its name.
 FIELD_BYTES, BINS_BYTES, CATEGORY_BYTES = 90, 400, 12
@@ -50,11 +50,16 @@ class HistogramCounter:
                 self._fields[-1] |= {"centre": one.centre, "scale": one.scale}
                 self._cells += [(len(starts) - 1, "bins", key) for key in range(-limits.MAX_BIN, limits.MAX_BIN + 1)]
         kept = [quantities[at] for at in self._places]
+        self._stepping = [at for at, one in enumerate(kept) if one.subject in INPUT_SUBJECTS and not one.categories]
+        self._stepping_places = [self._places[at] for at in self._stepping]
         self._starts, self._sizes = np.array(starts, int), np.array([len(one.categories) for one in kept])
         self._centres, self._scales = np.array([one.centre for one in kept]), np.array([one.scale or 1 for one in kept])
 
-    def count(self, values: Array) -> Counts:
-        """Return the histograms of values [examples, quantities]."""
+    def count(self, values: Array, series: Array | None = None) -> Counts:
+        """Return the histograms of values [examples, quantities].
+
+        With `series`, which has the same values after any example before them, the input's numbers get their steps.
+        """
         step, totals = max(PIECE_NUMBERS // values.shape[1], 1), np.zeros(len(self._cells), int)
         for begin in range(0, len(values), step):
             cells = self._find_cells(values[begin : begin + step, self._places].astype(float))
@@ -64,6 +69,9 @@ class HistogramCounter:
         for cell, total in zip(filled.tolist(), totals[filled].tolist(), strict=True):
             at, field, key = self._cells[cell]
             histograms[at][field][key] = histograms[at][field].get(key, 0) + total
+        if series is not None:
+            for at, steps in zip(self._stepping, _measure_steps(series[:, self._stepping_places]), strict=True):
+                histograms[at]["steps"] = steps
         return Counts.model_validate({"answers": len(values), "histograms": histograms})
 
     def _find_cells(self, values: Array) -> Array:
@@ -91,6 +99,7 @@ class Monitor:
         #: Whether any input can get a note.
         self.has_fences = any(fence.remark for fence in self._fences)
         self._counter: HistogramCounter | None = None
+        self._last_row: Array | None = None
 
     @property
     def left_out(self) -> Sequence[str]:
@@ -110,13 +119,16 @@ class Monitor:
         )
 
     def count(self, values: Array, answers: Answers) -> Counts:
-        """Return the histograms of some examples' values and of their answers."""
+        """Return the histograms of some examples' values and of their answers. Their steps continue from the last call."""
         quantities, answered = measure_answers(answers)
         if self._counter is None:
             self._counter = HistogramCounter([*self._apply_grids(quantities), *self._inputs])
             if all(one.key != ("answer", "") for one in quantities):  # each label has its own histogram
                 self._counter.left_out += answers.labels[limits.MAX_COUNTED_LABELS :]
-        return self._counter.count(np.hstack([answered, values]))
+        rows = np.hstack([answered, values])
+        series = rows if self._last_row is None else np.vstack([self._last_row, rows])
+        self._last_row = rows[-1].copy()
+        return self._counter.count(rows, series)
 
     def _apply_grids(self, quantities: Iterable[Quantity]) -> list[Quantity]:
         """Return the quantities with the centres and scales of the reference, where it has any."""
@@ -146,6 +158,19 @@ class MeasuredExamples:
         if isinstance(self._x, np.ndarray):
             return self._meter.measure(self._x)
         return np.concatenate([self._rows[row] for row in range(len(self))])
+
+
+def _measure_steps(series: Array) -> list[dict[str, float]]:
+    """Return the fields of `Steps` for each column of consecutive values."""
+    changes = np.abs(np.diff(series.astype(float), axis=0))
+    has_moved = changes > 0
+    moves = has_moved.sum(0)
+    logarithms = np.log(changes, out=np.zeros_like(changes), where=has_moved)
+    sizes = np.where(moves, np.exp(logarithms.sum(0) / np.maximum(moves, 1)), 0)
+    return [
+        {"repeats": len(changes) - count, "moves": count, "size": size}
+        for count, size in zip(moves.tolist(), sizes.tolist(), strict=True)
+    ]
 
 
 def _may_be_flag(quantity: Quantity) -> bool:

@@ -9,15 +9,13 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts.drift import Subject
+from edgetrain.contracts.drift import INPUT_SUBJECTS, NONE, Subject
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import shorten_name
 from edgetrain.inputs.declarations import find_served_kind, find_served_settings
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
 from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD, Answers
 
-#: The categories of a cell that the task does not know, and of an answer without an object or a sound.
-UNKNOWN, NONE = "(unknown)", "(none)"
 NO_AND_YES, FLAGS, GAPS = ("no", "yes"), ("0", "1"), ("filled", "empty")
 #: A confidence is at least this far from 0 and from 1.
 MIN_DOUBT: Final = 1e-4
@@ -42,7 +40,7 @@ class Quantity(NamedTuple):
     @property
     def has_range(self) -> bool:
         """Whether it is a number of the input, which may lie outside the training data."""
-        return self.subject in ("column", "input") and (not self.categories or self.scale is not None)
+        return self.subject in INPUT_SUBJECTS and (not self.categories or self.scale is not None)
 
 
 class InputMeter:

@@ -83,8 +83,9 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
         DataNotFound: there is nothing to delete.
     """
     monitoring = devices.monitoring
-    sources = {row.source for row in monitoring.list_sources() if row.task == task}
-    entries = [one for one in monitoring.list_attention() if one.task == task and one.kind != "schedule"]
+    rows = [row for row in monitoring.list_sources() if row.task == task]
+    sources = {row.source for row in rows}
+    entries = [one for one in monitoring.list_attention() if one.task == task and one.version is not None]
     if named is not None:
         sources, entries = sources & {row.device for row in _require_enrolled(devices, named)}, []
     if not sources and not entries:
@@ -93,6 +94,9 @@ def accept_drift(devices: DeviceStore, task: str, named: str | None) -> None:
         )
     for source in sources:
         monitoring.forget(source, task)
+    for row in rows:
+        if row.source in sources:
+            monitoring.accept_outside(row)
     for entry in entries:
         monitoring.clear_attention(task, entry.kind, entry.version)
 

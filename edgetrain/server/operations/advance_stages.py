@@ -1,52 +1,87 @@
 """Advance or halt the roll-outs whose stage is due. It signs nothing, and is safe to repeat."""
 
+from collections import defaultdict
 from datetime import datetime
+from itertools import islice
+from typing import Final
 
+from edgetrain import limits
 from edgetrain.common.telemetry import Measures
-from edgetrain.contracts import Rollout
+from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.contracts.drift import WatchRow
-from edgetrain.federated.fleet.stages import Evidence, advance_rollout, is_check_due
-from edgetrain.federated.fleet.watches import drop_inputs
+from edgetrain.federated.fleet.rollouts import compute_first_percent
+from edgetrain.federated.fleet.stage_answers import Evidence
+from edgetrain.federated.fleet.stages import advance_rollout, is_check_due
+from edgetrain.server.operations.allowance import Allowance, take_sample
 from edgetrain.server.operations.failures import Failures
 from edgetrain.server.operations.signals import read_reference
 from edgetrain.server.state.fleet.devices import DeviceStore, list_enrolled_ids
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.storage.base import ObjectStore
 
+ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
+#: Of a larger fleet, the first reports are a random sample.
+MAX_REPORTS: Final = 30_000
+#: A stage holds three samples: of the selected devices with each version, and of the others.
+SAMPLE_SHARE: Final = 0.25
+
 
 def advance_stages(
     devices: DeviceStore, monitoring: MonitoringStore, models: ObjectStore, measures: Measures, now: datetime
 ) -> None:
-    """Judge each stage that is due. One task's error is raised after the other tasks have been judged."""
-
-    def advance(read: Rollout) -> None:
-        if read.stages is None or not read.is_staged or not is_check_due(read.stages, now):
-            return
-        judged = advance_rollout(read, read.stages, _read_evidence(devices, monitoring, models, read), now)
-        # An operator, a failure or another tick may have changed it in the meantime.
-        stored = devices.change_rollout(read.ordered.task, lambda row: row if row and row != read else judged)
-        if stored is judged and judged.state == "HALTED":
-            measures.add("WatchFleetHalted")
-
+    """Judge the stages that are due, as far as the time allows. One task's error is raised after the other tasks have been judged."""
+    due = [
+        (one, one.stages)
+        for one in devices.rollouts()
+        if one.stages and one.is_staged and is_check_due(one.stages, now)
+    ]
+    if not due:
+        return
+    enrolled = frozenset(list_enrolled_ids(devices))
+    reports = defaultdict[str, list[ReportRow]](list)
+    for row in islice(devices.reports_after(None), MAX_REPORTS):
+        reports[row.report.task].append(row)
     failures = Failures()
-    for rollout in devices.rollouts():
-        with failures.collect(rollout.ordered.task):
-            advance(rollout)
+    for rollout, stages in ALLOWANCE.take_shuffled(due):
+        task = rollout.ordered.task
+        with failures.collect(task):
+            evidence = _read_evidence(monitoring, models, rollout, enrolled, reports[task])
+            judged = advance_rollout(rollout, stages, evidence, now)
+            if _store_judgement(devices, rollout, judged) and judged.state == "HALTED":
+                measures.add("WatchFleetHalted")
     failures.raise_first()
 
 
-def _read_evidence(
-    devices: DeviceStore, monitoring: MonitoringStore, models: ObjectStore, rollout: Rollout
-) -> Evidence:
-    order = rollout.ordered
+def _store_judgement(devices: DeviceStore, read: Rollout, judged: Rollout) -> bool:
+    """Replace a roll-out and return True, unless an operator, a failure or another tick has changed it since it was `read`."""
+    return devices.change_rollout(read.ordered.task, lambda row: row if row and row != read else judged) is judged
 
-    def read_answers(version: int) -> dict[str, WatchRow]:
-        return {row.source: drop_inputs(row) for row in monitoring.read_watches(order.task, version)}
+
+def _read_evidence(
+    monitoring: MonitoringStore,
+    models: ObjectStore,
+    rollout: Rollout,
+    enrolled: frozenset[str],
+    reports: list[ReportRow],
+) -> Evidence:
+    """Read the counts of the selected devices that have reported last, and of those that the roll-out would select next."""
+    order = rollout.first_order
+    latest_first = sorted(reports, key=lambda row: row.reported_at, reverse=True)
+    places = {row.device: compute_first_percent(order, row.device) for row in latest_first}
+    chosen = [device for device, place in places.items() if place <= rollout.percent]
+    others = sorted(places.keys() - chosen, key=places.__getitem__)
+
+    def read_sample(version: int | None, sources: list[str]) -> dict[str, WatchRow]:
+        if version is None:
+            return {}
+        return take_sample(
+            monitoring.find_watches(order.task, version, sources[: limits.FLEET_SEARCHED_DEVICES]), SAMPLE_SHARE
+        )
 
     return Evidence(
-        enrolled=frozenset(list_enrolled_ids(devices)),
-        reports=[row for row in devices.reports() if row.report.task == order.task],
-        new=read_answers(order.version),
-        old=read_answers(order.previous) if order.previous else {},
+        enrolled=enrolled,
+        reports=reports,
+        new=read_sample(order.version, chosen),
+        old=read_sample(order.previous, chosen) | read_sample(order.previous, others),
         reference=read_reference(models, order.task, order.previous or order.version),
     )

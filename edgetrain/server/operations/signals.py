@@ -10,6 +10,7 @@ from edgetrain.common.telemetry import Measures
 from edgetrain.contracts.drift import ENDPOINT, Attention, Counts, DriftPoint, DueJudgement, Reference, Watch
 from edgetrain.federated.fleet.drift import judge_fleet, measure_change
 from edgetrain.federated.fleet.drift_words import describe_fleet
+from edgetrain.server.operations.allowance import take_sample
 from edgetrain.server.state.fleet.attention import is_in_use, raise_attention
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.storage.base import ObjectStore, find_record
@@ -43,8 +44,10 @@ class Signals:
             return
         point = self._build_point(due)
         monitoring.add_drift(due.task, point)
-        if point.scope != "none" or point.drift.state == "differs":
-            raise_attention(self.devices, self.models, due.task, point)
+        if point.is_alarming:
+            # The sweep announces each device's faults.
+            causes = [one.cause for one in point.drift.faults or () if due.place == "endpoint"]
+            raise_attention(self.devices, self.models, due.task, point, causes)
         else:
             monitoring.clear_attention(due.task, due.place, due.version)
         if point.sources:
@@ -56,7 +59,7 @@ class Signals:
     def review(self, attention: Attention) -> bool:
         """Clear an entry if nothing runs its version, and return whether it stays.
 
-        Alarming drift is judged again each hour, and other drift each day, because its devices may be revoked or silent by now.
+        A fault is judged again each hour, because its devices may be revoked or silent by now.
         """
         task, kind, version = attention.task, attention.kind, attention.version
         if kind == "schedule" or version is None:
@@ -64,7 +67,7 @@ class Signals:
         if not is_in_use(self.devices, self.models, attention):
             self.devices.monitoring.clear_attention(task, kind, version)
             return False
-        if kind != "evaluation" and self.now.minute == 0 and (attention.is_alarming or self.now.hour == 0):
+        if kind != "evaluation" and self.now.minute == 0:
             self.devices.monitoring.request_judgement(task, version, kind)
         return True
 
@@ -72,7 +75,7 @@ class Signals:
         watches, names = self._read_last_days(due)
         fleet = judge_fleet(watches, read_reference(self.models, due.task, due.version))
         changed = [(names[source], drift) for source in fleet.changed if (drift := watches[source].drift)]
-        changed.sort(key=lambda one: (-measure_change(one[1]), one[0]))
+        changed.sort(key=lambda one: (not one[1].is_faulty, -measure_change(one[1]), one[0]))
         return DriftPoint(
             at=self.now.isoformat(timespec="seconds"),
             version=due.version,
@@ -91,13 +94,9 @@ class Signals:
         oldest = self.now - timedelta(seconds=limits.DEVICE_SILENT_SECONDS)
         is_endpoint = due.place == "endpoint"
         rows = self.devices.monitoring.read_watches(due.task, due.version, ENDPOINT if is_endpoint else "")
-        recent = (row for row in rows if row.judged_at and datetime.fromisoformat(row.judged_at) >= oldest)
-        watches, histograms = dict[str, Watch](), 0
-        for row in islice(recent, limits.MAX_POOLED_SOURCES):
-            watches[row.source] = row.watch.model_copy(update={"today": None})
-            histograms += len(row.watch.last_day.histograms) if row.watch.last_day else 0
-            if histograms >= limits.MAX_POOLED_HISTOGRAMS:
-                break
+        searched = islice(rows, limits.MAX_POOLED_SOURCES)
+        recent = (row for row in searched if row.judged_at and datetime.fromisoformat(row.judged_at) >= oldest)
+        watches = {source: row.watch for source, row in take_sample(recent).items()}
         if is_endpoint:
             return watches, dict.fromkeys(watches, ENDPOINT)
         names = {row.device: row.name for row in self.devices.devices_by_id(watches) if row.revoked_at is None}

@@ -2,23 +2,27 @@
 
 import logging
 from datetime import datetime
-from functools import cache, partial
+from functools import cache
 from typing import Final
 
 from edgetrain.common.telemetry import Measures
 from edgetrain.contracts import Rollout
-from edgetrain.contracts.drift import ENDPOINT, Counts, ReceivedCounts
-from edgetrain.federated.fleet.watches import add_part
+from edgetrain.contracts.drift import ENDPOINT, Counts, ReceivedCounts, WatchRow
+from edgetrain.errors import DataInvalid
+from edgetrain.federated.fleet.watches import add_part, start_row
 from edgetrain.server.operations.advance_stages import advance_stages
+from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.failures import Failures
+from edgetrain.server.operations.health_sweep import sweep_health
 from edgetrain.server.operations.signals import Signals, read_reference
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.monitoring import MonitoringStore, locate_source
 from edgetrain.storage.base import ObjectStore
 
 logger = logging.getLogger(__name__)
-#: Further parts wait for the next tick.
-MAX_PARTS: Final = 1_000
+#: With those of stages and of the sweep, they leave a third of the function's time-out to spare.
+PARTS_ALLOWANCE: Final = Allowance(processor_seconds=4, seconds=20)
+JUDGEMENTS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 
 def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, now: datetime) -> None:
@@ -28,25 +32,50 @@ def watch_fleet(devices: DeviceStore, models: ObjectStore, measures: Measures, n
         _add_waiting_parts(devices, models, failures)
     with failures.collect("advancing stages"):
         advance_stages(devices, monitoring, models, measures, now)
-    for due in monitoring.list_due_judgements():
+    for due in JUDGEMENTS_ALLOWANCE.take_shuffled(monitoring.list_due_judgements()):
         with failures.collect(f"judging version {due.version} of task {due.task}"):
             signals.judge(due)
-    alarming = 0
+    with failures.collect("checking the devices' health"):
+        sweep_health(devices, measures, now)
+    _feed_alarms(signals, failures)
+    failures.raise_first()
+
+
+def _feed_alarms(signals: Signals, failures: Failures) -> None:
+    """Measure how many entries are alarming, and how many of their causes are new."""
+    monitoring, alarming = signals.devices.monitoring, []
     for attention in monitoring.list_attention():
         is_kept = True
         with failures.collect(f"reviewing task {attention.task}"):
             is_kept = signals.review(attention)
-        alarming += is_kept and attention.is_alarming
+        if is_kept and attention.is_alarming:
+            alarming.append(attention)
     if alarming:
-        measures.add("WatchFleetAlarming", alarming)
-    failures.raise_first()
+        signals.measures.add("WatchFleetAlarming", len(alarming))
+    causes = [
+        f"{one.task} {one.kind} {one.version} {one.since} {cause}" for one in alarming for cause in one.causes or [""]
+    ]
+    news = monitoring.findings.record(causes)
+    if alarming:  # a zero ends the alarm for new findings at once, where a missing value would not
+        signals.measures.add("WatchFleetNewFindings", news)
 
 
 def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Failures) -> None:
     """Add the parts in the order of their arrival. After an error, the later ones of that source and task wait, too."""
-    find_reference, find_rollout = cache(partial(read_reference, models)), cache(devices.rollout)
-    blocked, added = set[tuple[str, str]](), 0
-    for key, received in devices.monitoring.read_received():
+
+    @cache
+    def find_reference(task: str, version: int) -> Counts | None:
+        """Return None for a damaged reference, because waiting parts would fill the head of the queue."""
+        try:
+            return read_reference(models, task, version)
+        except DataInvalid:
+            with failures.collect(f"reading the reference of task {task}"):
+                raise
+        return None
+
+    find_rollout = cache(devices.rollout)
+    blocked = set[tuple[str, str]]()
+    for key, received in PARTS_ALLOWANCE.take(devices.monitoring.read_received()):
         task = received.task
         if (task, received.source) in blocked:
             continue
@@ -55,9 +84,6 @@ def _add_waiting_parts(devices: DeviceStore, models: ObjectStore, failures: Fail
             _store_part(devices.monitoring, received, find_reference(task, received.part.version), find_rollout(task))
             devices.monitoring.delete_received(key)
             blocked.remove((task, received.source))
-            added += 1
-        if added == MAX_PARTS:
-            return
 
 
 def _store_part(
@@ -68,8 +94,13 @@ def _store_part(
     began_at = None
     if source != ENDPOINT and rollout is not None and rollout.stages is not None and rollout.is_staged:
         began_at = rollout.stages.began_at
+
+    def add(known: WatchRow | None) -> WatchRow:
+        known = known or start_row(received, monitoring.find_latest_watch(task, source))
+        return add_part(known, received, reference, began_at)
+
     try:
-        row = monitoring.change_watch(task, version, source, lambda row: add_part(row, received, reference, began_at))
+        row = monitoring.change_watch(task, version, source, add)
     except ValueError as error:
         logger.warning("counts of %s for task %s are dropped: %s", source, task, error)
         return

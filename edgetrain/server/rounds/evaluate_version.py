@@ -80,7 +80,9 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
             stores.measures.add("EvaluateModelWorsening", 100 * facts.worsening(point.value, expected), task=run.task)
     latest = {one.tested_by: one for one in points}
     if alarming := [one for one in latest.values() if one.is_alarming]:
-        raise_attention(devices, stores.models, run.task, max(alarming, key=lambda one: one.at))
+        alarming.sort(key=lambda one: one.at, reverse=True)
+        together = alarming[0].model_copy(update={"summary": " ".join(one.summary for one in alarming)})
+        raise_attention(devices, stores.models, run.task, together, [one.tested_by for one in alarming])
     else:
         devices.monitoring.clear_attention(run.task, "evaluation", manifest.version)
 

@@ -16,6 +16,7 @@ ALARM: Final = Call(
         *("Tags", "Threshold", "ThresholdMetricId", "TreatMissingData"),
     ),
 )
+EVENT_RETRIES: Final = Call("put_function_event_invoke_config", ("MaximumRetryAttempts", "MaximumEventAgeInSeconds"))
 DASHBOARD: Final = Call("put_dashboard", ("DashboardName", "DashboardBody"))
 
 
@@ -132,6 +133,13 @@ TABLE: Final = (
         others=("PendingWindowInDays",),
         fixed=("KeySpec", "KeyUsage"),  # a different key would make all encrypted data unreadable
         renamed={"KeyPolicy": "Policy"},
+    ),
+    ResourceType(
+        "AWS::Lambda::EventInvokeConfig",
+        Call(EVENT_RETRIES.operation, ("FunctionName", "Qualifier", *EVENT_RETRIES.properties)),
+        names=("FunctionName", "Qualifier"),
+        changes=(EVENT_RETRIES,),
+        only={"Qualifier": ("$LATEST",)},
     ),
     ResourceType(
         "AWS::Lambda::Permission",

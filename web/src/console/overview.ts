@@ -99,12 +99,15 @@ async function fetchVersions(
   return new Map(await Promise.all(fetched));
 }
 
-/** List drift, poor evaluations, and schedules that need a person. Those that raise the alarm come first. */
+/** List faulty input, unhealthy devices, poor evaluations, and schedules that need a person. Those that raise the alarm come first. */
 export function listSignals(attention: readonly Attention[]): readonly Line[] {
   return [...attention]
     .sort((one, other) => Number(other.is_alarming) - Number(one.is_alarming))
     .map(({ task, kind, version, since, summary, is_alarming: isAlarming }) => {
       const words = `${isAlarming ? "Alarm since" : "Since"} ${moment(since)}. ${keepNumbersWhole(summary)}`;
+      if (kind === "devices" && version === null) {
+        return [linkTo("devices"), `Devices of ${task}`, words];
+      }
       return kind === "schedule" || version === null
         ? [linkTo("models", task), `Schedule of ${task}`, words]
         : [linkToVersion(task, version), `${task} version ${version}`, words];

@@ -12,7 +12,7 @@ from edgetrain.contracts import DeviceModel, Rollout, Signed
 from edgetrain.errors import ObjectNotFound, RequestRefused
 from edgetrain.federated.fleet.pace import MODELS
 from edgetrain.federated.fleet.rollouts import find_lack, upgrade_advice, version_for
-from edgetrain.federated.fleet.sleep import compute_stage_report_seconds, is_rollout_recent
+from edgetrain.federated.fleet.sleep import REPORTS_PER_STAGE, compute_stage_report_seconds, is_rollout_recent
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
 from edgetrain.models.inference.versions import add_attached_files
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters
@@ -78,6 +78,11 @@ def _choose_pace(
     if rollout is not None and rollout.stages is not None and rollout.is_staged:
         seconds = compute_stage_report_seconds(rollout.stages.plan.wait_seconds, pace.count_clients(now))
         reporting = {"X-Staged": "yes", "X-Report-Seconds": str(seconds)}
+        reporting["X-Share-Seconds"] = str(rollout.stages.plan.wait_seconds // REPORTS_PER_STAGE)
+        order = rollout.ordered
+        is_selected = version_for(rollout, request.caller["device"]) == order.version
+        if is_selected and order.previous is not None and rollout.stages.plan.needs_counts:
+            reporting["X-Compared-Version"] = str(order.previous)
     # Without a roll-out the task is left out, so that a device cannot count more than once by inventing names.
     client = f"{request.caller['device']}/{'' if rollout is None else task}"
     if every is None:

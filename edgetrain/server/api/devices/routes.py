@@ -94,6 +94,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 "Retry-After": "Seconds until the next poll, if that is more than `X-Poll-Seconds`",
                 "X-Report-Seconds": "Seconds between two reports without news, if not the usual 600",
                 "X-Staged": "`yes` while a roll-out in stages is running",
+                "X-Share-Seconds": "During stages: the shortest time between two parts of counts",
+                "X-Compared-Version": "During stages: the version whose answers for the same input should be counted, too",
             },
         ),
         ("not_rolled_out", *OF_TASK),

@@ -1,12 +1,16 @@
 """Ask for an operator's attention to a version, while devices or the endpoint run it."""
 
+from collections.abc import Sequence
+
 from edgetrain.contracts.drift import Attention, DriftPoint, EvaluationPoint
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.live_version import find_live_version
 from edgetrain.storage.base import ObjectStore
 
 
-def raise_attention(devices: DeviceStore, models: ObjectStore, task: str, point: DriftPoint | EvaluationPoint) -> None:
+def raise_attention(
+    devices: DeviceStore, models: ObjectStore, task: str, point: DriftPoint | EvaluationPoint, causes: Sequence[str]
+) -> None:
     """Store a finding as needing attention, if its version is in use. One that continues keeps the time of its start."""
     attention = Attention(
         task=task,
@@ -15,6 +19,7 @@ def raise_attention(devices: DeviceStore, models: ObjectStore, task: str, point:
         since=point.at,
         is_alarming=point.is_alarming,
         summary=point.summary,
+        causes=tuple(causes) or None,
     )
     if is_in_use(devices, models, attention):
         devices.monitoring.renew_attention(attention)

@@ -2,8 +2,8 @@
 
 import secrets
 import time
-from collections.abc import Callable, Iterable, Iterator
-from datetime import datetime, timedelta
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from edgetrain import limits
@@ -18,9 +18,11 @@ from edgetrain.contracts.drift import (
     Place,
     ReceivedCounts,
     SourceRow,
+    Watch,
     WatchRow,
 )
 from edgetrain.federated.fleet.drift import measure_change
+from edgetrain.server.state.fleet.findings import FindingStore
 from edgetrain.storage.rows import TableRows
 
 RECEIVED_DAYS: Final = 7
@@ -28,6 +30,8 @@ RECEIVED_DAYS: Final = 7
 POINT_DAYS: Final = 7
 #: A source's counts are kept for this long after its last part.
 WATCH_DAYS: Final = 90
+#: The rows of counts in one request. Each may have 380 KB, and a response at most 16 MB.
+BATCH_WATCHES: Final = 40
 
 
 class MonitoringStore:
@@ -35,6 +39,7 @@ class MonitoringStore:
 
     def __init__(self, rows: TableRows) -> None:
         self._rows = rows
+        self.findings = FindingStore(rows)
 
     def receive(self, counts: ReceivedCounts) -> None:
         """Store a part for WatchFleet, with one PutItem."""
@@ -53,6 +58,20 @@ class MonitoringStore:
         """Read page by page the counts of those sources of a version whose ids begin with `prefix`."""
         return self._rows.all(row_keys.dynamo_watches(task, version), WatchRow, prefix)
 
+    def find_watches(self, task: str, version: int, sources: Sequence[str]) -> Iterator[WatchRow]:
+        """Read batch by batch the counts of those of these sources that have any with a version."""
+        wanted = [(row_keys.dynamo_watches(task, version), source) for source in sources]
+        for start in range(0, len(wanted), BATCH_WATCHES):
+            yield from self._rows.get_many(wanted[start : start + BATCH_WATCHES], WatchRow)
+
+    def find_latest_watch(self, task: str, source: str) -> WatchRow | None:
+        """Return a source's counts with that version of a task with which it has last ended a day."""
+        rows = self._rows.all(row_keys.DYNAMO_SOURCES, SourceRow, row_keys.dynamo_source(source, task, ""))
+        latest = max(rows, key=lambda row: row.judged_at or "", default=None)
+        return (
+            None if latest is None else self._rows.get(row_keys.dynamo_watches(task, latest.version), source, WatchRow)
+        )
+
     def change_watch(
         self, task: str, version: int, source: str, change: Callable[[WatchRow | None], WatchRow]
     ) -> WatchRow:
@@ -62,7 +81,14 @@ class MonitoringStore:
             return _add_days(row.updated_at, WATCH_DAYS)
 
         row = self._rows.change(row_keys.dynamo_watches(task, version), source, WatchRow, change, until=compute_expiry)
-        brief = SourceRow(source=source, task=task, version=version, drift=row.watch.drift, judged_at=row.judged_at)
+        brief = SourceRow(
+            source=source,
+            task=task,
+            version=version,
+            drift=row.watch.drift,
+            judged_at=row.judged_at,
+            accepted=row.watch.accepted,
+        )
         key = row_keys.dynamo_source(source, task, version)
         self._rows.put(row_keys.DYNAMO_SOURCES, key, brief, expires_at=compute_expiry(row))
         return row
@@ -91,6 +117,17 @@ class MonitoringStore:
                 self._rows.delete(row_keys.dynamo_watches(row.task, row.version), source)
                 self.request_judgement(row.task, row.version, locate_source(source))
                 self._rows.delete(row_keys.DYNAMO_SOURCES, row_keys.dynamo_source(source, row.task, row.version))
+
+    def accept_outside(self, forgotten: SourceRow) -> None:
+        """Let a source whose counts were deleted start again, with those columns accepted that were outside the training data."""
+        faults = forgotten.drift.faults if forgotten.drift else None
+        names = {*forgotten.accepted, *(one.name for one in faults or () if one.kind == "outside")}
+        if names:
+            watch = Watch(version=forgotten.version, accepted=tuple(sorted(names)))
+            row = WatchRow(
+                source=forgotten.source, watch=watch, updated_at=datetime.now(UTC).isoformat(timespec="seconds")
+            )
+            self.change_watch(forgotten.task, forgotten.version, forgotten.source, lambda _: row)
 
     def erase(self, device: str, task: str, versions: Iterable[int]) -> None:
         """Delete a device's counts for a task, and those judgements of these versions that name it."""

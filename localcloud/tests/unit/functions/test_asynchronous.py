@@ -8,7 +8,7 @@ import pytest
 
 from localcloud import limits
 from localcloud.functions.asynchronous import LAST_BACKOFF_SECONDS, Event, EventQueue
-from localcloud.functions.interface import InvocationError, Result
+from localcloud.functions.interface import EventRetries, InvocationError, Result
 from localcloud.tests.helpers.fakes.functions import Clock
 
 THROTTLED = InvocationError("TooManyRequestsException", 429, "Rate Exceeded.")
@@ -58,6 +58,17 @@ def test_a_failure_is_run_again_after_one_minute_and_after_two_more(caplog: pyte
     assert played.play() == [0.0, 60.0, 180.0]
     assert {request for _, request in played.ran} == {"r"}
     assert "asynchronous invocation r of f failed for good" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("answer", "waited", "runs"),
+    [(result("Unhandled"), 0, [0]), (THROTTLED, 0, [0, 1, 3, 7, 15, 31]), (result(), 61, [])],
+)
+def test_a_function_may_refuse_retries_and_old_events(answer, waited, runs) -> None:
+    played = Played(answer)
+    played.queue.put("f", b"{}", "r", EventRetries(0, 60))
+    played.clock.now += waited
+    assert played.play() == runs
 
 
 def test_a_retry_that_succeeds_is_the_last() -> None:

@@ -38,8 +38,8 @@ export function drawMonitoring(monitoring: Monitoring): HTMLElement {
     make("div", { className: "charts" }, ...charts),
     drift.length > 0 &&
       hint(
-        "A distance is the share of a column's values, or of the answers, that has moved. Devices differ from each other, ",
-        "so the distance from the reference alone raises no alarm.",
+        "A distance is the share of a column's values, or of the answers, that has moved. Weekends and seasons move them, ",
+        "so only a fault raises an alarm: input outside the training data, a stuck sensor, or another unit.",
       ),
     foldTable("Drift by day", DRIFT_COLUMNS, drift),
     foldTable("Evaluations", EVALUATION_COLUMNS, evaluations),

@@ -1,0 +1,43 @@
+"""Let the previous version answer the same input as the new one, so that a roll-out's stage compares like with like (ADR 87)."""
+
+import time
+from collections.abc import Callable
+from typing import Final
+
+from edgetrain.clients.device.models import Running
+from edgetrain.contracts.drift import Counts
+from edgetrain.errors import InputInvalid, ModelDiverged
+from edgetrain.federated.fleet.histograms import rename_subject
+from edgetrain.inputs.encoders import Inputs
+
+#: The previous version gets this share of the time, of which it may save up these seconds. Beyond that, it skips input.
+TIME_SHARE: Final = 0.2
+MAX_SAVED_SECONDS: Final = 10.0
+
+
+class Shadow:
+    """Counts the previous version's answers, which nobody else sees."""
+
+    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
+        self._clock = clock
+        self._saved_seconds = MAX_SAVED_SECONDS
+        self._saved_at = clock()
+
+    def add_answers(self, counts: Counts, previous: Running, inputs: Inputs) -> Counts:
+        """Return the new version's counts with the `previous` version's answers for the same inputs, if there is time for them."""
+        now = self._clock()
+        self._saved_seconds = min(self._saved_seconds + TIME_SHARE * (now - self._saved_at), MAX_SAVED_SECONDS)
+        self._saved_at = now
+        if self._saved_seconds <= 0:
+            return counts
+        try:
+            answered = previous.answer(inputs)[1].counts
+        except (InputInvalid, ModelDiverged):  # it may need other columns or windows: the stage has further comparisons
+            answered = None
+        self._saved_seconds -= self._clock() - now
+        if answered is None:
+            return counts
+        # They come first, because a part that is too large loses its last histograms.
+        return Counts(
+            answers=counts.answers, histograms=(*rename_subject(answered, "answer", "previous"), *counts.histograms)
+        )

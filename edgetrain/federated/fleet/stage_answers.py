@@ -1,0 +1,171 @@
+"""Judge whether the answers in a roll-out's stage are like those of the previous version (ADR 87)."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import reduce
+from typing import Final, Literal, NamedTuple
+
+from edgetrain import limits
+from edgetrain.common.text.figures import plain
+from edgetrain.contracts import ReportRow
+from edgetrain.contracts.devices import Stages
+from edgetrain.contracts.drift import INPUT_SUBJECTS, RARE, Counts, HistogramDifference, WatchRow
+from edgetrain.federated.fleet.histograms import (
+    add_counts,
+    list_differences,
+    list_grids,
+    rename_subject,
+    select_subjects,
+    shorten_name,
+)
+
+#: The share of the input that both versions must have answered, for a difference to halt a stage.
+MIN_PAIRED_SHARE: Final = 0.9
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """What is known of a task's devices. `new` and `old` have the counts of a sample with the roll-out's two versions, by id."""
+
+    enrolled: frozenset[str]
+    reports: Sequence[ReportRow]
+    new: Mapping[str, WatchRow]
+    old: Mapping[str, WatchRow]
+    #: That of the previous version. Only a first roll-out uses the version's own, because a constant model matches that.
+    reference: Counts | None
+
+
+class Verdict(NamedTuple):
+    """The judgement of a stage, with the reason unless it passes."""
+
+    outcome: Literal["pass", "wait", "halt"]
+    reason: str = ""
+
+
+class AnswerPairs(NamedTuple):
+    """The new version's counts, each beside usual ones of one kind. `words` names that kind at the end of a sentence."""
+
+    words: str
+    pairs: list[tuple[Counts, Counts]]
+    has_like_input: bool
+
+
+def judge_answers(previous: int | None, stages: Stages, evidence: Evidence, chosen: set[str]) -> Verdict:
+    """Pass answers that look like any of the usual ones, and halt those that differ on like input. Otherwise wait."""
+    if chosen.isdisjoint({*evidence.new, *evidence.old}):
+        return Verdict("wait", "none of its devices has shared counts (`device run --share-counts`)")
+    new = _collect_counts(evidence.new, chosen, stages)
+    changed = frozenset(map(shorten_name, stages.changed_classes or ()))
+    answers = sum(_count_comparable(counts, changed) for counts in new.values())
+    if answers < limits.MIN_STAGE_ANSWERS:
+        needed = f"{answers} of the {limits.MIN_STAGE_ANSWERS} answers needed"
+        return Verdict("wait", f"its devices have counted {needed}{' in classes of both versions' if changed else ''}")
+    same_input = _compare_on_same_input(previous, new, evidence)
+    comparisons = [same_input, *_compare_with_sound_times(previous, new, evidence)]
+    # A version that always answers as on a Sunday must not pass on Monday by its likeness to the last day.
+    if not same_input.has_like_input or _find_difference(same_input, changed) is None:
+        comparisons += _compare_with_recent(previous, new, stages, evidence, chosen)
+    found = [(difference, one) for one in comparisons if (difference := _find_difference(one, changed))]
+    if any(difference.distance < limits.STAGE_DISTANCE for difference, _ in found):
+        return Verdict("pass")
+    for difference, one in found:
+        if one.has_like_input:
+            return Verdict("halt", f"{_describe_difference(difference)} {one.words}")
+    if previous is None:  # a halt would leave the devices without any model
+        return Verdict("pass")
+    if not found:
+        return Verdict(
+            "wait", f"neither devices nor a test set have {limits.MIN_STAGE_ANSWERS} answers to compare with"
+        )
+    difference, one = found[0]
+    return Verdict("wait", f"{_describe_difference(difference)} {one.words}, but the input differs, too")
+
+
+def _compare_on_same_input(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> AnswerPairs:
+    """Pair the answers with those of the previous version for the same input, on the devices that have run both.
+
+    A difference proves nothing if that version has answered only a sample, or if it had found a fault in that input.
+    """
+    pairs, faulty = [], 0
+    for device, counts in new.items():
+        if answers := rename_subject(counts, "previous", "answer"):
+            pairs.append((counts, Counts(answers=answers[0].total, histograms=answers)))
+            drift = evidence.old[device].watch.drift if device in evidence.old else None
+            faulty += drift is not None and drift.is_faulty
+    is_whole = sum(old.answers for _, old in pairs) >= MIN_PAIRED_SHARE * sum(now.answers for now, _ in pairs)
+    return AnswerPairs(f"with version {previous} on the same input", pairs, is_whole and 2 * faulty < len(pairs))
+
+
+def _compare_with_sound_times(previous: int | None, new: Mapping[str, Counts], evidence: Evidence) -> list[AnswerPairs]:
+    """Pair the answers with the previous version's first days and its test. A version that mends a drift is like these."""
+    baselines = {device: row.watch.baseline for device, row in evidence.old.items()}
+    found = [_pair_by_device(f"in the same devices' first days with version {previous}", new, baselines, evidence)]
+    if evidence.reference is not None:
+        words = f"in the test of version {previous}" if previous else "in its test"
+        by_device = _pair_by_device(words, new, dict.fromkeys(new, evidence.reference), evidence)
+        found.append(by_device._replace(pairs=[(_add_answers(new), evidence.reference)]))
+    return found
+
+
+def _compare_with_recent(
+    previous: int | None, new: Mapping[str, Counts], stages: Stages, evidence: Evidence, chosen: set[str]
+) -> list[AnswerPairs]:
+    """Pair the answers with the same devices' last day, and with those of the other devices in the same stage."""
+    last_days = {device: row.watch.last_day or row.watch.today for device, row in evidence.old.items()}
+    found = [_pair_by_device(f"on the same devices' last day with version {previous}", new, last_days, evidence)]
+    if others := _collect_counts(evidence.old, set(evidence.old) - chosen, stages):
+        pair = _add_answers(new), _add_answers(others)
+        found.append(AnswerPairs("on the other devices", [pair], has_like_input=True))
+    return found
+
+
+def _pair_by_device(
+    words: str, new: Mapping[str, Counts], usual: Mapping[str, Counts | None], evidence: Evidence
+) -> AnswerPairs:
+    """Pair each device's answers with its `usual` counts, and find whether its latest input is like theirs."""
+    pairs, inputs = [], []
+    for device, counts in new.items():
+        if (own := usual.get(device)) is not None:
+            pairs.append((counts, own))
+            watch = evidence.new[device].watch
+            inputs += [(select_subjects(day, *INPUT_SUBJECTS), own) for day in (watch.today, watch.last_day) if day]
+    return AnswerPairs(words, pairs, all(one.distance < limits.STAGE_DISTANCE for one in list_differences(inputs)))
+
+
+def _find_difference(comparison: AnswerPairs, changed: frozenset[str]) -> HistogramDifference | None:
+    """Return the largest difference of the answers, or None if a side has so few that their allowance would pass any version."""
+    for side in (0, 1):
+        if sum(_count_comparable(pair[side], changed) for pair in comparison.pairs) < limits.MIN_STAGE_ANSWERS:
+            return None
+    answers = ((select_subjects(now, "answer"), usual) for now, usual in comparison.pairs)
+    # Small parts with many classes hide them all. But a hidden class is rare, so they are still unlike a constant answer.
+    return next(iter(list_differences(answers, 1 / limits.MIN_PART_GROUPS, changed)), None)
+
+
+def _collect_counts(rows: Mapping[str, WatchRow], devices: set[str], stages: Stages) -> dict[str, Counts]:
+    """Return what these devices have counted in the current stage, without any whose bins differ from those of most."""
+    current = (row for row in rows.values() if row.source in devices and row.stage_began_at == stages.began_at)
+    by_grids = defaultdict[object, dict[str, Counts]](dict)
+    for row in current:
+        if row.stage:
+            by_grids[frozenset(list_grids(select_subjects(row.stage, "answer")).items())][row.source] = row.stage
+    return max(by_grids.values(), key=len) if by_grids else {}
+
+
+def _add_answers(by_device: Mapping[str, Counts]) -> Counts:
+    return reduce(add_counts, (select_subjects(counts, "answer") for counts in by_device.values()))
+
+
+def _count_comparable(counts: Counts, changed: frozenset[str]) -> int:
+    """Return the number of answers whose class both versions surely have. Hidden answers may be of the `changed` classes."""
+    classes = [one.categories for one in counts.histograms if (one.subject, one.name) == ("answer", "")]
+    shown = sum(count for one in classes for name, count in one.items() if name in changed)
+    hidden = sum(one.get(RARE, 0) for one in classes)
+    return counts.answers - shown - min(hidden, len(changed) * counts.answers // limits.MIN_PART_GROUPS)
+
+
+def _describe_difference(found: HistogramDifference) -> str:
+    value = f"between {plain(found.bounds[0])} and {plain(found.bounds[1])}" if found.bounds else repr(found.category)
+    label = f" for {found.name}" if found.name else ""
+    return f"{100 * found.share:.0f} % of its answers{label} are {value}, against {100 * found.usual_share:.0f} %"

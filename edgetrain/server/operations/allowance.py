@@ -1,0 +1,46 @@
+"""Bound the work of a tick: by its time, and by the size of its samples (ADR 86)."""
+
+import random
+import time
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import NamedTuple, TypeVar
+
+from edgetrain import limits
+from edgetrain.contracts.drift import WatchRow
+
+Piece = TypeVar("Piece")
+
+
+class Allowance(NamedTuple):
+    """The time for one of a tick's jobs. What is left over waits for the next tick."""
+
+    processor_seconds: float
+    seconds: float
+
+    def take(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
+        """Yield pieces of work until either time is used up, and at least one."""
+        processor_end = time.process_time() + self.processor_seconds
+        end = time.monotonic() + self.seconds
+        for piece in pieces:
+            yield piece
+            if time.process_time() >= processor_end or time.monotonic() >= end:
+                return
+
+    def take_shuffled(self, pieces: Iterable[Piece]) -> Iterator[Piece]:
+        """Yield as `take` does in a random order, so that a piece that fails slowly in each tick cannot keep the others waiting."""
+        shuffled = list(pieces)
+        random.shuffle(shuffled)
+        return self.take(shuffled)
+
+
+def take_sample(rows: Iterable[WatchRow], share: float = 1) -> dict[str, WatchRow]:
+    """Return the first rows by their sources, up to this share of what one judgement may hold. Ids are random, and so is the sample."""
+    sample, histograms = {}, 0
+    for row in islice(rows, round(share * limits.MAX_POOLED_SOURCES)):
+        sample[row.source] = row
+        day = row.watch.last_day or row.watch.today
+        histograms += len(day.histograms) if day else 0
+        if histograms >= share * limits.MAX_POOLED_HISTOGRAMS:
+            break
+    return sample

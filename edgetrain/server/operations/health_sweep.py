@@ -1,0 +1,149 @@
+"""Go through all devices' reports, and ask for attention to those that do not do their job (ADR 86)."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from itertools import chain, groupby, islice
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.telemetry import Measures
+from edgetrain.contracts import ReportRow, Rollout
+from edgetrain.contracts.drift import Attention, HealthSweep, SourceRow, UnhealthyDevices
+from edgetrain.federated.fleet.drift_words import describe_drift
+from edgetrain.federated.fleet.health import list_causes
+from edgetrain.server.operations.allowance import Allowance
+from edgetrain.server.state.fleet.devices import DeviceStore
+
+ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
+#: A fleet with fewer devices than a page has is checked in each tick, and a larger one after this pause.
+PAGE_DEVICES: Final = 100
+PAUSE_SECONDS: Final = 3_600
+LOST: Final = f"it has not reported for {limits.DEVICE_LOST_SECONDS // 86_400} days: revoke it if it is gone"
+#: Each device's reports, by its id.
+Page = Mapping[str, Sequence[ReportRow]]
+
+
+@dataclass(frozen=True)
+class _Finding:
+    """What is wrong with one device and task. `words` is None if another entry already asks for attention to it."""
+
+    device: str
+    task: str
+    causes: Sequence[str]
+    words: str | None
+
+
+def sweep_health(devices: DeviceStore, measures: Measures, now: datetime) -> None:
+    """Continue the pass over all devices, as far as the time allows. Each task with unhealthy devices gets one entry of attention."""
+    monitoring = devices.monitoring
+    stored = monitoring.findings.read_sweep()
+    if now.timestamp() < stored.next_at:
+        return
+    rollouts = {one.ordered.task: one for one in devices.rollouts()}
+    entries = [one for one in monitoring.list_attention() if one.kind == "devices"]
+    after, found = stored.after, dict(stored.found)
+    next_at, news = 0.0, 0
+    try:
+        for page in ALLOWANCE.take(_read_pages(devices, after)):
+            causes = _check_page(devices, page, rollouts, entries, now, found)
+            news += monitoring.findings.record_devices(causes, after)
+            if len(page) < PAGE_DEVICES and after is not None:
+                next_at = now.timestamp() + PAUSE_SECONDS
+            after = max(page) if len(page) == PAGE_DEVICES else None
+    finally:
+        if news:
+            measures.add("WatchFleetNewFindings", news)
+    _update_entries(devices, entries, found, now, is_complete=after is None)
+    sweep = HealthSweep(next_at=next_at) if after is None else HealthSweep(after=after, found=found)
+    if sweep != stored:
+        monitoring.findings.write_sweep(sweep)
+
+
+def _read_pages(devices: DeviceStore, after: str | None) -> Iterator[Page]:
+    """Yield the pages of the devices that follow `after`. Only the last one is not full."""
+    by_device = groupby(devices.reports_after(after), lambda row: row.device)
+    while True:
+        page = {device: list(reports) for device, reports in islice(by_device, PAGE_DEVICES)}
+        yield page
+        if len(page) < PAGE_DEVICES:
+            return
+
+
+def _check_page(
+    devices: DeviceStore,
+    page: Page,
+    rollouts: Mapping[str, Rollout],
+    entries: Sequence[Attention],
+    now: datetime,
+    found: dict[str, UnhealthyDevices],
+) -> dict[str, list[str]]:
+    """Add a page's unhealthy devices to `found`, by task. Return the causes of each of its devices."""
+    sources = devices.monitoring.find_sources(chain.from_iterable(page.values()))
+    findings = []
+    for device, reports in page.items():
+        is_lost = min(_measure_age(row, now) for row in reports) > limits.DEVICE_LOST_SECONDS
+        for row in reports:
+            if (rollout := rollouts.get(task := row.report.task)) is None:
+                continue
+            if is_lost:
+                findings.append(_Finding(device, task, [LOST], LOST))
+            elif _measure_age(row, now) <= limits.DEVICE_LOST_SECONDS:  # otherwise it has moved to another task
+                findings += _check_report(row, rollout, sources.get((device, task)), entries, now)
+    names = {
+        row.device: row.name
+        for row in devices.devices_by_id({one.device for one in findings})
+        if row.revoked_at is None
+    }
+    causes: dict[str, list[str]] = {device: [] for device in page}
+    for one in findings:
+        if one.device not in names:
+            continue
+        causes[one.device] += [f"{one.task} {cause}" for cause in one.causes]
+        if one.words is not None:
+            count = found[one.task].count if one.task in found else 0
+            found[one.task] = UnhealthyDevices(count=count + 1, example=f"{names[one.device]}: {one.words}")
+    return causes
+
+
+def _check_report(
+    row: ReportRow, rollout: Rollout, source: SourceRow | None, entries: Sequence[Attention], now: datetime
+) -> Iterator[_Finding]:
+    """Yield the finding of an unhealthy report. Faults of the input count, too, because the fleet's judgement takes only a sample."""
+    causes = list_causes(row, rollout, now.timestamp())
+    words = "; ".join(causes) or None
+    if source is not None and source.drift is not None and source.drift.is_faulty:
+        causes += [one.cause for one in source.drift.faults or ()]
+        if words is None and not any((one.task, one.version) == (source.task, source.version) for one in entries):
+            words = f"it {describe_drift(source.drift)}"
+    if causes or words:
+        yield _Finding(row.device, row.report.task, causes, words)
+
+
+def _update_entries(
+    devices: DeviceStore,
+    entries: Sequence[Attention],
+    found: Mapping[str, UnhealthyDevices],
+    now: datetime,
+    *,
+    is_complete: bool,
+) -> None:
+    """Give each task in `found` its entry. Existing ones are rewritten or cleared only when the pass `is_complete`."""
+    listed = {one.task for one in entries if one.version is None}
+    for task, unhealthy in found.items():
+        if task in listed and not is_complete:
+            continue
+        summary = f"Device {unhealthy.example}."
+        if unhealthy.count > 1:
+            summary += f" It is one of {unhealthy.count:,} devices that do not do their job."
+        since = now.isoformat(timespec="seconds")
+        devices.monitoring.renew_attention(
+            Attention(task=task, kind="devices", version=None, since=since, is_alarming=True, summary=summary)
+        )
+    if is_complete:
+        for task in listed - found.keys():
+            devices.monitoring.clear_attention(task, "devices", None)
+
+
+def _measure_age(row: ReportRow, now: datetime) -> float:
+    return (now - datetime.fromisoformat(row.reported_at)).total_seconds()

@@ -1,0 +1,50 @@
+"""The findings that WatchFleet has announced, so that it can tell a new one from those that stand (ADR 86)."""
+
+import zlib
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from itertools import takewhile
+
+from edgetrain.common import row_keys
+from edgetrain.contracts.drift import HealthSweep, KnownFindings
+from edgetrain.storage.rows import TableRows
+
+
+@dataclass(frozen=True)
+class FindingStore:
+    """Only WatchFleet uses these rows. They keep checksums of the causes, and nothing is written while those stay the same."""
+
+    rows: TableRows
+
+    def record(self, causes: Iterable[str]) -> int:
+        """Replace the causes of all that needs attention, and return how many are new."""
+        known = self.rows.get(*row_keys.DYNAMO_ANNOUNCED, KnownFindings)
+        return self._replace(*row_keys.DYNAMO_ANNOUNCED, known, causes)
+
+    def record_devices(self, causes: Mapping[str, Iterable[str]], after: str | None) -> int:
+        """Replace the causes of the devices whose ids directly follow `after`, and return how many are new."""
+        if not causes:
+            return 0
+        partition, last = row_keys.DYNAMO_DEVICE_FINDINGS, max(causes)
+        stored = self.rows.by_key(partition, KnownFindings, after=after or "", page_rows=len(causes) + 1)
+        known = dict(takewhile(lambda one: one[0] <= last, stored))
+        return sum(
+            self._replace(partition, device, known.get(device), causes.get(device, ())) for device in {*known, *causes}
+        )
+
+    def read_sweep(self) -> HealthSweep:
+        """Return the progress of the pass over all devices."""
+        return self.rows.get(*row_keys.DYNAMO_HEALTH_SWEEP, HealthSweep) or HealthSweep()
+
+    def write_sweep(self, sweep: HealthSweep) -> None:
+        """Store that progress. If two ticks write, some devices are only checked twice."""
+        self.rows.put(*row_keys.DYNAMO_HEALTH_SWEEP, sweep)
+
+    def _replace(self, partition: str, key: str, known: KnownFindings | None, causes: Iterable[str]) -> int:
+        before = set(known.causes if known else ())
+        now = {f"{zlib.crc32(cause.encode()):08x}" for cause in causes}
+        if now and now != before:
+            self.rows.put(partition, key, KnownFindings(causes=tuple(sorted(now))))
+        elif before and not now:
+            self.rows.delete(partition, key)
+        return len(now - before)
