@@ -304,6 +304,10 @@ class SelfTestFailed(ReleaseRefused):
     """The version's answer to its test input differs from the published one."""
 
 
+class ThreadDied(EdgetrainError):
+    """A thread of a device has died. The process ends, so that its service starts it again."""
+
+
 class DeviceRefused(PermanentError):
     """The API does not accept this device: it was revoked, or is enrolled in another deployment."""
 

@@ -253,7 +253,7 @@ def run(
             else:
                 opened.enter_context(signals_call(runner.stop))
                 if take_part is not None:
-                    opened.enter_context(Background(take_part, say))
+                    opened.enter_context(Background(take_part, say, threads=runner.threads))
                 runner.run()
         if once and take_part is not None:
             with signals_interrupt():

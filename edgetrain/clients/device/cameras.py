@@ -18,6 +18,7 @@ from edgetrain.clients.device.frames import Frames
 from edgetrain.clients.device.http import READ_SECONDS
 from edgetrain.clients.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, InputImage, Source
 from edgetrain.clients.device.refusals import Refusal
+from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid
 from edgetrain.inputs.images.examples import TrustedImage
@@ -29,6 +30,8 @@ STALL_SECONDS: Final = 10.0
 RECONNECT_SECONDS: Final = (0.25, 5.0)
 #: Seconds before a message is repeated.
 REPEAT_SECONDS: Final = 60.0
+#: The most messages that wait, as they do while no version runs.
+MAX_PROBLEMS: Final = 100
 #: Decoding begins this many times its usual duration before the model needs the image.
 LEAD: Final = 2.0
 
@@ -46,10 +49,9 @@ class Camera(Source):
         self._changed, self._closed = threading.Condition(), threading.Event()
         self._newest: InputImage | None = None
         self._decoded: InputImage | None = None
-        self._problems: deque[InputInvalid] = deque()
+        self._problems: deque[InputInvalid] = deque(maxlen=MAX_PROBLEMS)
         self._reported: dict[str, float] = {}
-        #: What ended a thread; `read` raises it.
-        self._failure: Exception | None = None
+        self._watched = WatchedThreads(self._wake_all)
         self._frames = 0
         self._interface: ModelInterface | None = None
         #: When `fps` allows the next image, and when the model will probably be ready for it.
@@ -80,8 +82,7 @@ class Camera(Source):
             if frame is not None:
                 self._needed_at = began + self._answering_seconds - LEAD * self._decoding_seconds
                 self._changed.notify_all()
-        if self._failure is not None:
-            raise self._failure
+        self._watched.check()
         yield from problems
         if frame is not None:
             yield frame
@@ -94,24 +95,17 @@ class Camera(Source):
             self._changed.notify_all()
 
     def _has_outcome(self) -> bool:
-        return self._decoded is not None or self._is_drained or self._failure is not None
+        return self._decoded is not None or self._is_drained or self._watched.has_failed
 
     def _start(self, *, is_once: bool) -> None:
         if not self._threads:
             self._is_once = is_once
             for name, work in {"camera": self._receive_all, "decoder": self._decode_all}.items():
-                self._threads.append(
-                    threading.Thread(target=self._run_and_keep_failure, args=(work,), name=name, daemon=True)
-                )
-                self._threads[-1].start()
+                self._threads.append(self._watched.start(name, work))
 
-    def _run_and_keep_failure(self, work: Callable[[], None]) -> None:
-        try:
-            work()
-        except Exception as error:
-            with self._changed:
-                self._failure = error
-                self._changed.notify_all()
+    def _wake_all(self) -> None:
+        with self._changed:
+            self._changed.notify_all()
 
     def _report(self, message: str) -> None:
         """Pass a problem on, unless that was done a moment ago."""

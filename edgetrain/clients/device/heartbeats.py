@@ -5,6 +5,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Self
 
+from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 
 
@@ -13,18 +14,24 @@ class Heartbeats:
 
     def __init__(self, beat: Callable[[], None], seconds: float) -> None:
         self._beat, self._seconds = beat, seconds
-        self._ended = threading.Event()
+        self._ended, self._threads = threading.Event(), WatchedThreads()
         self.refused: ApiRefused | DeviceRefused | None = None
 
+    @property
+    def have_stopped(self) -> bool:
+        """Whether no further one is sent, so that the work should end."""
+        return self.refused is not None or self._threads.has_failed
+
     def __enter__(self) -> Self:
-        threading.Thread(target=self._go_on, name="heartbeats", daemon=True).start()
+        self._threads.start("heartbeats", self._go_on)
         return self
 
     def __exit__(
         self, _kind: type[BaseException] | None, _error: BaseException | None, _at: TracebackType | None
     ) -> None:
-        """End without waiting for a heartbeat in progress: the network may be down."""
+        """End without waiting for a heartbeat in progress: the network may be down. Raises `ThreadDied`."""
         self._ended.set()
+        self._threads.check()
 
     def _go_on(self) -> None:
         while not self._ended.wait(self._seconds):

@@ -7,12 +7,13 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.clients.device.answering import Answerer
 from edgetrain.clients.device.device import Device
 from edgetrain.clients.device.inputs import LOOK_SECONDS, Source
+from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.errors import (
     ApiRefused,
     ApiUnavailable,
@@ -20,6 +21,9 @@ from edgetrain.errors import (
     InputInvalid,
     UsageError,
 )
+
+#: No pause doubles more often. That takes a millisecond beyond a month.
+MAX_DOUBLINGS: Final = 32
 
 
 @dataclass
@@ -35,16 +39,16 @@ class Pauses:
 
     def after(self, *, answered: bool) -> float:
         """Return the next pause."""
-        self.failed = 0 if answered else self.failed + 1
+        self.failed = 0 if answered else min(self.failed + 1, MAX_DOUBLINGS)
         if answered:
             return self.seconds * self.chance(1 - limits.DEVICE_JITTER, 1 + limits.DEVICE_JITTER)
         longest = min(self.seconds * 2**self.failed, max(self.longest, self.seconds))
         return self.chance(longest / 2, longest)
 
     def follow_request(self, seconds: float) -> float:
-        """Return the next pause if the API requested one: at least `seconds`, and at random slightly more."""
+        """Return the next pause if the API requested one: `seconds` up to a day, and at random slightly more."""
         self.failed = 0
-        return seconds * self.chance(1, 1 + limits.DEVICE_JITTER)
+        return min(seconds, limits.DEVICE_LONGEST_POLL_SECONDS) * self.chance(1, 1 + limits.DEVICE_JITTER)
 
 
 class Runner:
@@ -64,6 +68,8 @@ class Runner:
         self._device, self._source, self._pauses = device, source, pauses
         self._say = say
         self._stopped = threading.Event()
+        #: The death of one of these ends `run`.
+        self.threads = WatchedThreads(self.stop)
         self._clock, self._poll_at = clock, -math.inf
         self._answerer = Answerer(device, tell, say, self._stopped.is_set)
 
@@ -83,15 +89,19 @@ class Runner:
         self._answers(self._device.sync)
 
     def run(self) -> None:
-        """Run until `stop`, or until the input ends. Nothing is read before a version runs."""
-        speaking, source = threading.Thread(target=self._speak, name="api", daemon=True), self._source
-        speaking.start()
+        """Run until `stop`, or until the input ends. Nothing is read before a version runs.
+
+        Raises:
+            ThreadDied: a thread has died. No source waits for more than a moment, so that also shows without input.
+        """
+        speaking, source = self.threads.start("api", self._speak), self._source
         try:
             while not self._stopped.is_set():
                 self._look(is_last=False)
                 if source is not None and source.has_ended:
                     self.stop()
                     speaking.join()
+                    self.threads.check()
                     self._device.end_input()
                     self._answers(self._device.send_news)
                 self._stopped.wait(
@@ -100,6 +110,7 @@ class Runner:
         finally:
             self.stop()
             self._close()
+        self.threads.check()
 
     def check_answered(self, *, once: bool) -> None:
         """After `once` or `run`, raise if no input could be answered, or if a part of an input that has an end was not.
@@ -142,7 +153,7 @@ class Runner:
 
     def _speak(self) -> None:
         while not self._stopped.is_set():
-            self._stopped.wait(self.turn())
+            self._stopped.wait(min(self.turn(), threading.TIMEOUT_MAX))
 
     def _answers(self, requests: Callable[[], None]) -> bool:
         """Make the requests, and return whether the API answered."""

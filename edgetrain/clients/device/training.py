@@ -161,6 +161,7 @@ class Trainer:
             DataFileInvalid: the folder's examples belong to another task.
             DeviceRefused: the API no longer accepts this device.
             DeviceLedgerUnusable: the ledger is damaged, or cannot be written.
+            ThreadDied: the thread of the heartbeats has died.
         """
         try:
             done = self._take_part(ticket)
@@ -277,7 +278,7 @@ class Trainer:
                 allowed,
                 hides_failures=self.terms.policy.max_epsilon is not None,
                 deadline=until,
-                clock=lambda: self._clock() if beats.refused is None else math.inf,
+                clock=lambda: math.inf if beats.have_stopped else self._clock(),
                 note=done.notes.append,
             )
             own = self._turns.state_of(order, model)

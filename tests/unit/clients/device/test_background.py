@@ -27,7 +27,7 @@ def test_only_the_training_has_a_lower_priority():
 
 
 def test_a_failure_is_said_once_and_the_training_is_tried_again():
-    failures, said = [DataFileInvalid("no examples")] * 3 + [MemoryError("too large")], []
+    failures, said = [DataFileInvalid("no examples")] * 3 + [MemoryError("too large"), SystemExit(3)], []
     has_run = threading.Event()
 
     def train(_sleep) -> None:
@@ -37,7 +37,11 @@ def test_a_failure_is_said_once_and_the_training_is_tried_again():
 
     with Background(train, said.append, pause=0):
         assert has_run.wait(PATIENCE)
-    assert [message.partition(": ")[2] for message in said] == ["no examples", "MemoryError: too large"]
+    assert [message.partition(": ")[2] for message in said] == [
+        "no examples",
+        "MemoryError: too large",
+        "SystemExit: 3",
+    ]
 
 
 @pytest.mark.parametrize("is_busy", [True, False])

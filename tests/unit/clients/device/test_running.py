@@ -38,6 +38,12 @@ def test_pauses_grow_without_an_answer():
     assert [urgent.after(answered=False) for _ in range(4)] == [2, 4, 5, 5]
 
 
+def test_no_outage_and_no_request_makes_a_pause_endless():
+    pauses = Pauses(60.0, chance=lambda least, _most: least)
+    assert max(pauses.after(answered=False) for _ in range(2_000)) == 450
+    assert pauses.follow_request(float("9" * 400)) == 86_400
+
+
 @pytest.mark.parametrize("url", ["http://api.example/api", "https://", "api.example", "https://api.example/?x=1"])
 def test_an_invalid_or_insecure_url(url: str):
     with pytest.raises(UsageError, match="starts with https"):
