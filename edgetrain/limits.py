@@ -278,6 +278,8 @@ DEVICE_KEEP_SECONDS: Final = 10  # between two kept frames of a live camera
 DEVICE_KEEP_LOOK_SECONDS: Final = 1  # between two doubtful frames that are compared with the kept ones
 DEVICE_KEEP_SCENES: Final = 2_000  # kept images that are remembered, so that their scenes are not kept again
 DEVICE_LEAST_FPS: Final = 0.00001  # of a camera: about one image a day
+MAX_REMEMBERED_NOTES: Final = 1_000  # that a device has printed, and does not repeat
+MAX_FOLLOWED_FILES: Final = 100  # of a watched folder whose readers stay in memory although they do not grow
 DEVICE_QUEUE_IMAGES: Final = 1_000
 DEVICE_QUEUE_BYTES: Final = 200 * MIB
 
@@ -324,7 +326,7 @@ DEFAULT_MAX_CONCURRENCY: Final = 10  # Lambda's quota of concurrent executions i
 SPARE_EXECUTIONS: Final = 3  # of the quota, which a run without `max_concurrency` leaves to the API and the ticks
 THROTTLED_PAUSE_SECONDS: Final = 15  # the longest pause of a throttled batch in an ordinary round
 AUXILIARY_NUMBERS: Final = 2**22  # in a strategy's auxiliary tensor that has a shape: CloseRound reads it at once
-RUNS_WITH_STATE: Final = 50  # for which a device's row has its last counted update
+RUNS_WITH_STATE: Final = 50  # for which a device's row has its last counted update, and a folder its state
 PERSONAL_EVALUATIONS: Final = 50  # clients that measure their own models, unless the run has evaluation_clients
 DEFAULT_MAX_ABS_DELTA: Final = 8.0
 MAX_ABS_DELTA: Final = 2.0**20

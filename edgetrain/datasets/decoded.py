@@ -33,6 +33,10 @@ class Decoded:
         self._current[key] = place(decode() if known is None else known)
         return cast("Pixels", self._current[key])
 
+    def begin_reading(self) -> None:
+        """Forget the images of a reading that has failed. A folder may have an invalid file for months."""
+        self._current = {}
+
     def forget_unused(self) -> None:
         """End a reading, and forget the images that it has not asked for."""
         self._earlier, self._current = self._current, {}

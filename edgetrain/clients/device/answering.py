@@ -8,11 +8,13 @@ from datetime import UTC, datetime
 from itertools import groupby
 from typing import Any, Final, TypeVar
 
+from edgetrain import limits
 from edgetrain.clients.device.device import Device, Seen
 from edgetrain.clients.device.inputs import Chunk, Input, InputImage, Instances, Notice, Part, Place
 from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.recordings import find_follower
 from edgetrain.clients.device.refusals import Refusal, classify_unanswered, classify_unread
+from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.printable import shortened
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
 from edgetrain.federated.fleet.health import describe_cause
@@ -138,7 +140,7 @@ class Answerer:
         now = self._device.clock()
         for one in seen.answers.outliers:
             if abs(now - self._noted_at.get(one.name, -math.inf)) >= OUTLIER_SECONDS:
-                self._noted_at[one.name] = now
+                remember_recent(self._noted_at, one.name, now, limits.MAX_REMEMBERED_NOTES)
                 self._say(one._replace(first=_locate_outlier(part, one.first)).note)
         for note in seen.answers.reading_notes:
             if note not in self._notes and len(self._notes) < NOTES:

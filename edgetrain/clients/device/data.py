@@ -8,10 +8,12 @@ from typing import Final
 
 import numpy as np
 
+from edgetrain import limits
 from edgetrain.clients.shared.data import format_as_setting, open_owner_folder, read_by_trainer, read_opened_examples
 from edgetrain.clients.shared.results import check_nothing_removed, hash_versions, list_versions
 from edgetrain.common.cores import limited_to
 from edgetrain.common.memory import usable_memory
+from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.printable import shortened
 from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
 from edgetrain.datasets.decoded import Decoded
@@ -78,7 +80,7 @@ class DataFolder:
         """
         self._path, self._say, self._settings = folder, say, settings or SiteData()
         self._words = as_in_a_policy if settings is None else format_as_setting
-        self._told, self._decoded = set[str](), Decoded()
+        self._told, self._decoded = dict[str, None](), Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
         self._divided: ClientExamples | None = None
         self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
@@ -212,6 +214,7 @@ class DataFolder:
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
         self._check_room(folder, spec)
         self._divided = None
+        self._decoded.begin_reading()
         read = read_opened_examples(folder, spec, self._settings, self._words)
         self._decoded.forget_unused()
         if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
@@ -248,5 +251,5 @@ class DataFolder:
         """Say each note about the data once."""
         for note in map(shortened, notes):
             if note not in self._told:
-                self._told.add(note)
                 self._say(note)
+            remember_recent(self._told, note, None, limits.MAX_REMEMBERED_NOTES)

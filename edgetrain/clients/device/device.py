@@ -189,7 +189,7 @@ class Device:
         if found is None:
             return seen
         now = self.clock()
-        if now - self._kept_at >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
+        if abs(now - self._kept_at) >= self._choice.pause and self._choice.takes(self._image_count, seen.doubtful):
             self._kept_at = now
             self._keep(body, seen)
         return seen

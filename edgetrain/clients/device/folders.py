@@ -35,6 +35,8 @@ WHOLE_ENDINGS: Final = frozenset({".json", *ARRAY_ENDINGS, ".xlsx", ".xls", ".xl
 UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
 #: After so many seconds without a change, a file's last line does not wait for its line end.
 QUIET_SECONDS: Final = 5.0
+#: A file that was seen growing is expected to grow again for so many seconds.
+GROWING_SECONDS: Final = 86_400
 #: The most kinds of skipped files that are named.
 MAX_NOTICES: Final = 100
 
@@ -136,6 +138,10 @@ class Files(Source):
             yield from growing.settle(predictor, is_quiet=is_quiet)
         if not growing.is_waiting and (is_new or was_waiting):
             self._record(name, growing.progress._replace(changed_ns=now.changed_ns, size=now.size))
+        is_at_rest = not growing.has_grown or self._clock() - changed_at >= GROWING_SECONDS
+        if len(self._growing) > limits.MAX_FOLLOWED_FILES and is_at_rest and growing.can_be_reopened:
+            self._seen[name] = growing.progress._replace(changed_ns=now.changed_ns, size=now.size)
+            del self._growing[name]
 
     def _record(self, name: str, progress: Progress) -> None:
         if self._answered is not None:

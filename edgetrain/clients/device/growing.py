@@ -39,7 +39,7 @@ class GrowingFile:
         is_json = self._path.suffix.lower() in JSON_LINES_ENDINGS
         self._reader = BinaryRecording(self._origin) if self._is_binary else Lines(self._origin, is_json=is_json)
         self._offset, self._head, self._tail = 0, b"", b""
-        self._has_grown = self._has_told = False
+        self.has_grown = self._has_told = False
 
     @property
     def progress(self) -> Progress:
@@ -50,6 +50,11 @@ class GrowingFile:
     def is_waiting(self) -> bool:
         """Return whether its last row or window has no answer yet."""
         return self._reader.waiting is not None or self._reader.cutting.is_waiting
+
+    @property
+    def can_be_reopened(self) -> bool:
+        """Return whether its `progress` is all that a new reader needs to continue."""
+        return self._before is None and not self.is_waiting
 
     @property
     def lacks_windows(self) -> bool:
@@ -68,7 +73,7 @@ class GrowingFile:
                 file.seek(0)
             was_read = self._offset > 0
             while piece := self._take(file, PIECE_BYTES):
-                self._has_grown = self._has_grown or was_read
+                self.has_grown = self.has_grown or was_read
                 yield from self._reader.read(predictor, piece)
                 self._record(self.progress)
         if is_last:
@@ -82,11 +87,11 @@ class GrowingFile:
         if self._reader.waiting is None:  # only the last windows wait
             if is_quiet:
                 yield from self._reader.flush(predictor)
-                if self.lacks_windows and not self._has_grown:
+                if self.lacks_windows and not self.has_grown:
                     yield Notice(f"{self._origin.where} has no whole window yet")
             return
         where = f"{self._origin.where}, line {self._reader.waiting}"
-        if is_quiet and not self._has_grown:
+        if is_quiet and not self.has_grown:
             yield Notice(f"{where} has no line end, and is taken as complete because the file no longer changes")
             yield from self._reader.flush(predictor)
         elif not self._has_told:

@@ -9,6 +9,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.common.array_types import Array
+from edgetrain.common.recent import remember_recent
 from edgetrain.inputs.following import Follower
 
 #: The most recordings whose latest chosen window is remembered.
@@ -28,10 +29,7 @@ class KeptWindows:
         distance = math.ceil(max(limits.DEVICE_KEEP_SECONDS, follower.window_seconds) / follower.hop_seconds)
         if recording in self._latest and 0 < number - self._latest[recording] < distance:
             return False
-        self._latest.pop(recording, None)
-        self._latest[recording] = number
-        if len(self._latest) > MAX_RECORDINGS:
-            del self._latest[next(iter(self._latest))]
+        remember_recent(self._latest, recording, number, MAX_RECORDINGS)
         return _hash_window(x) not in self._digests
 
     def add(self, x: Array) -> None:

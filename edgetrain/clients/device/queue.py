@@ -3,6 +3,7 @@
 import json
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -95,11 +96,13 @@ class Queue:
         self._disk.remove(path)
 
     def _make_room(self, size: int) -> None:
-        waiting = self._list_files()
-        sizes = [path.stat().st_size for path in waiting]
-        while waiting and (len(waiting) >= self._most or sum(sizes) + size > self._size):
-            self._disk.remove(waiting.pop(0))
-            sizes.pop(0)
+        sizes = dict[Path, int]()
+        for path in self._list_files():
+            with suppress(FileNotFoundError):  # it was sent meanwhile
+                sizes[path] = path.stat().st_size
+        while sizes and (len(sizes) >= self._most or sum(sizes.values()) + size > self._size):
+            self._disk.remove(oldest := next(iter(sizes)))
+            del sizes[oldest]
             self.dropped += 1
 
     def _list_files(self) -> list[Path]:

@@ -86,6 +86,9 @@ class StateFile:
                 with suppress(OSError):  # the device reports a disk that takes nothing at all
                     (self._folder / f"order-{state.sequence}-{state.order_sha256}").touch(exist_ok=False)
                     self._disk.sync_folder(self._folder)
+                    for mark in self._list_marks():
+                        if int(mark[1]) < state.sequence:
+                            self._disk.remove(self._folder / mark[0])
 
     def _list_marks(self) -> list[re.Match[str]]:
         return [mark for path in self._folder.glob("order-*") if (mark := ORDER_MARK.fullmatch(path.name))]

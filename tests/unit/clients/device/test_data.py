@@ -4,7 +4,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from edgetrain import limits
 from edgetrain.clients.device.data import DataFolder
+from edgetrain.clients.shared.data import read_opened_examples
 from edgetrain.contracts import SiteData, TensorSpec
 from edgetrain.datasets.boxes import images
 from edgetrain.datasets.holdout.train_test_split import StableHoldOut
@@ -169,3 +171,26 @@ def test_images_in_classes_are_held_out_as_they_were_in_float32_and_have_to_fit(
     monkeypatch.setattr("edgetrain.clients.device.data.usable_memory", lambda: 2 * x.size - 1)
     with pytest.raises(DataFileInvalid, match="has 40 images: expected at most 39"):
         DataFolder(tmp_path, print).examples(task(2, 2, 3))
+
+
+def test_only_the_latest_notes_are_remembered(tmp_path, monkeypatch):
+    monkeypatch.setattr(limits, "MAX_REMEMBERED_NOTES", 2)
+    np.savez(tmp_path / "a.npz", x=X, y=np.zeros(4))
+    said = []
+    DataFolder(tmp_path, said.append)._tell(["lasting", "a", "lasting", "b", "lasting", "a"])
+    assert said == ["lasting", "a", "b", "a"]
+
+
+def test_readings_that_fail_do_not_pile_up_images(tmp_path, monkeypatch):
+    def read_and_fail(*given):
+        read_opened_examples(*given)
+        raise DataFileInvalid("the last file is invalid")
+
+    KINDS["classes"].write(tmp_path)
+    (folder := DataFolder(tmp_path, print)).examples(site_data.spec_of(KINDS["classes"].task))
+    monkeypatch.setattr("edgetrain.clients.device.data.read_opened_examples", read_and_fail)
+    image = tmp_path / "bus" / "0.png"
+    for day in range(3):
+        image = image.rename(image.with_stem(f"day-{day}"))
+        folder.refresh()
+    assert len(folder._decoded._current) == 12

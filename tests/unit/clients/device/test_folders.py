@@ -8,10 +8,11 @@ import pytest
 from PIL import Image
 
 import edgetrain
+from edgetrain import limits
 from edgetrain.clients.device.answered import Answered
 from edgetrain.clients.device.cameras import PipedCamera
 from edgetrain.clients.device.disk import Disk
-from edgetrain.clients.device.folders import QUIET_SECONDS, Files
+from edgetrain.clients.device.folders import GROWING_SECONDS, QUIET_SECONDS, Files
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.models.inference.reading import read_body
@@ -171,3 +172,19 @@ def test_every_entrance_decodes_an_image_alike(monkeypatch, folder, tmp_path, ki
         source.close()
         found.append(line["values"]["sum"])
     assert found == pytest.approx([wanted] * len(found), rel=1e-6)
+
+
+def test_files_at_rest_leave_the_memory_and_continue_if_they_grow(pumps, folder, monkeypatch):
+    monkeypatch.setattr(limits, "MAX_FOLLOWED_FILES", 1)
+    watching = Watching(pumps, folder)
+    for name, row in {"a": "1,A,1\n", "b": "1,A,2\n", "c": "1,A,3"}.items():
+        append(folder / f"{name}.csv", HEADER + row)
+    assert watching.look() == ([(2, 1), (2, 2)], [])
+    assert watching.look(QUIET_SECONDS)[0] == [(2, 3)]
+    assert len(watching.source._growing) == 1
+    for name, row in {"a": "1,A,4\n", "b": "1,A,5\n", "c": "\n1,A,6\n"}.items():
+        append(folder / f"{name}.csv", row)
+    assert watching.look() == ([(3, 4), (3, 5), (3, 6)], [])
+    assert len(watching.source._growing) == 3, "files that grow are not read again and again"
+    assert watching.look(GROWING_SECONDS) == ([], [])
+    assert len(watching.source._growing) == 1

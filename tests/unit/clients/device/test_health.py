@@ -14,6 +14,7 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.running import Pauses, Runner
 from edgetrain.clients.device.sources import StandardInput
+from edgetrain.clients.device.state import State, StateFile
 from edgetrain.common import row_keys
 from edgetrain.contracts import ReportRow, Rollout
 from edgetrain.errors import RequestRefused
@@ -164,6 +165,12 @@ def test_a_rollback_on_a_full_disk_lasts_and_allows_no_replay(machine, cloud, st
     cloud.devices.change_rollout("objects", lambda _: withdrawn)
     assert run(machine, jpeg()) == [(first, None)]
     assert "older than one that it has seen" in listed(cloud)[3]
+
+
+def test_a_full_disk_keeps_only_the_newest_order(tmp_path):
+    for sequence in (9, 10):
+        StateFile(tmp_path, FullDisk()).remember(State(sequence=sequence, order_sha256="a" * 64))
+    assert [path.name for path in tmp_path.iterdir()] == [f"order-10-{'a' * 64}"]
 
 
 def test_an_update_waits_for_room_and_for_its_files(machine, cloud):

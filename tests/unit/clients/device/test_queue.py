@@ -11,6 +11,7 @@ from edgetrain.clients.device.queue import Queue, Sighting
 from edgetrain.errors import UsageError
 from tests.helpers.fakes.devices import FOUND
 from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.images import jpeg
 
 
 def sighting(name: str) -> Sighting:
@@ -35,6 +36,26 @@ def test_what_is_added_is_there_after_a_restart_in_its_order(tmp_path: Path):
     assert found[0][1].objects == ((0, 0.1, 0.1, 0.5, 0.5),)
     again.remove(found[0][0])
     assert names(again) == ["c", "a"]
+
+
+def test_an_image_may_be_sent_while_another_is_added(tmp_path: Path, monkeypatch):
+    queue = queue_in(tmp_path, images=1)
+    queue.add(sighting("a"), b"")
+    listed = queue._list_files()
+    queue.remove(listed[0])
+    with monkeypatch.context() as patched:
+        patched.setattr(queue, "_list_files", lambda: listed)
+        queue.add(sighting("b"), b"")
+    assert (names(queue), queue.dropped) == (["b"], 0)
+
+
+def test_a_clock_that_is_set_back_does_not_stop_the_queue(machine, cloud):
+    cloud.roll_out(1)
+    (device := machine.start()).sync()
+    for _ in range(2):
+        device.look(jpeg())
+        cloud.now -= 86_400
+    assert len(device.queue) == 2
 
 
 def test_the_oldest_make_room(tmp_path: Path):
