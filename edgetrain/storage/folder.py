@@ -19,6 +19,8 @@ from edgetrain.storage.base import ListedObject, PrivateStore, StoredObject, Sto
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
 RECORD: Final = ".json"
+#: A durable folder hashes a smaller file again, instead of remembering its SHA-256.
+MIN_REMEMBERED_BYTES: Final = 4096
 
 
 class FolderStore:
@@ -52,11 +54,11 @@ class FolderStore:
         """See `ObjectStore`."""
         try:
             size = os.stat(self._prefix + key).st_size  # noqa: PTH116
-            if key not in self._digests:
-                self._digests[key] = sha256_of_file(self._folder / key)
+            if (digest := self._digests.get(key)) is None:
+                self.know(key, digest := sha256_of_file(self._folder / key))
         except FileNotFoundError:
             return None
-        return StoredObject(key, VERSION, self._digests[key], size)
+        return StoredObject(key, VERSION, digest, size)
 
     def know(self, key: str, sha256: str) -> None:
         """Record the SHA-256 of a stored object, as a bucket stores it with the object."""
@@ -90,9 +92,17 @@ class FolderStore:
 
     def keys(self, prefix: str) -> Iterator[str]:
         """See `ObjectStore`."""
-        top = self._folder / prefix.rpartition("/")[0]
-        names = (path.relative_to(self._folder).as_posix() for path in top.rglob("*") if path.is_file())
+        names = self._list_below(prefix[: prefix.rfind("/") + 1])
         return iter(sorted(key for key in names if key.startswith(prefix)))
+
+    def _list_below(self, folder: str) -> Iterator[str]:
+        """Yield the keys below a prefix that is empty or ends with a slash. A folder that does not exist has none."""
+        with suppress(FileNotFoundError, NotADirectoryError), os.scandir(self._prefix + folder) as entries:
+            for entry in entries:
+                if entry.is_dir(follow_symlinks=False):
+                    yield from self._list_below(f"{folder}{entry.name}/")
+                elif entry.is_file():
+                    yield folder + entry.name
 
     def listing(self, prefix: str) -> Iterator[ListedObject]:
         """See `ObjectStore`."""
@@ -122,6 +132,19 @@ class FolderStore:
 
 class DurableFolder(FolderStore):
     """A folder whose write-once objects survive a power failure, and in which a full disk leaves no unfinished file."""
+
+    def know(self, key: str, sha256: str) -> None:
+        """Record the SHA-256 of a large object. Records and small objects are left out, because years add ever more of them."""
+        with suppress(FileNotFoundError):  # another process has deleted it
+            if not key.endswith(RECORD) and (self._folder / key).stat().st_size >= MIN_REMEMBERED_BYTES:
+                super().know(key, sha256)
+
+    def remove_empty_folders(self, prefix: str) -> None:
+        """Remove the folders that deleted objects have left below a prefix. No other process may write there meanwhile."""
+        for parent, names, _ in os.walk(self._folder / prefix, topdown=False):
+            for folder in (Path(parent, name) for name in names):
+                if not folder.is_symlink() and not any(folder.iterdir()):
+                    folder.rmdir()
 
     def writer(self, key: str) -> "FileWriter":
         """See `ObjectStore`."""

@@ -2,8 +2,9 @@
 
 import hashlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
+from itertools import takewhile
 
 from edgetrain.clients.shared import layout
 from edgetrain.contracts import AuditRecord, Spent
@@ -62,16 +63,29 @@ class AuditLog:
         Raises:
             DataInvalid: one was changed or deleted.
         """
+        return self._follow_chain(None)
+
+    def read_after(self, number: int) -> list[AuditRecord]:
+        """Return the records after the one with this number, oldest first, without listing the log. Raises as `records` does."""
+        newest = number
+        while self._store.find(layout.record(newest + 1)) is not None:
+            newest += 1
+        if newest == number:
+            return []
+        keys = filter(self._store.find, map(layout.record, range(newest, 0, -1)))
+        return [*takewhile(lambda record: record.number > number, self._follow_chain(keys))][::-1]
+
+    def _follow_chain(self, keys: Iterable[str] | None) -> Iterator[AuditRecord]:
         later: AuditRecord | None = None
-        for record, digest in self._read():
+        for record, digest in self._read(keys):
             if later is not None and (later.previous, later.number) != (digest, record.number + 1):
                 raise _make_chain_error(later)
             yield (later := record)
         if later is not None and later.previous is not None:
             raise _make_chain_error(later)
 
-    def _read(self) -> Iterator[tuple[AuditRecord, str]]:
-        for key in self._store.keys(layout.AUDIT):
+    def _read(self, keys: Iterable[str] | None = None) -> Iterator[tuple[AuditRecord, str]]:
+        for key in self._store.keys(layout.AUDIT) if keys is None else keys:
             if key.endswith(".json"):  # in a folder, a record has another name until it is complete
                 record, digest = read_digested(self._store, key, AuditRecord)
                 if record.checksum not in (None, record.spent.checksum):

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import ClientSettings, CountedUpdate, TaskSpec
 from edgetrain.errors import ClientStateMissing
 from edgetrain.federated import weights
@@ -11,7 +11,9 @@ from edgetrain.federated.strategies.client import ClientState, Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
 from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.models.runtime.updates import TrainedUpdate
+from edgetrain.storage.base import StoredVersion
 from edgetrain.storage.client_states import ClientStates
+from edgetrain.storage.folder import DurableFolder
 
 
 @dataclass(frozen=True)
@@ -45,6 +47,8 @@ class StrategyStateFiles:
         """Store the state that goes with an update."""
         if self.settings.has_state:
             self.states.keep(round_number, update.body, update.state, self.last)
+            if self.last is None and isinstance(self.states.store, DurableFolder):
+                _delete_old_states(self.states.store, self.states.run_id)
 
     def own_model(self, spec: TaskSpec, model: Tensors, state: ClientState) -> Tensors | None:
         """Return the client's own weights for a global model; None if the run is not personalised."""
@@ -54,3 +58,14 @@ class StrategyStateFiles:
     def save(self, own: Tensors) -> str:
         """Store the client's own weights for its owner, and return their key."""
         return self.states.store.put(keys.own_model(self.states.client, self.states.run_id), weights.encode(own)).key
+
+
+def _delete_old_states(store: DurableFolder, current_run: str) -> None:
+    """Delete the states of all runs but the latest. The client's own models belong to its owner, and stay."""
+    runs: dict[str, list[StoredVersion]] = {}
+    for one in sorted(store.versions(keys.STATES_PREFIX), key=lambda one: one.stored_at, reverse=True):
+        found = keys.CLIENT_STATE.match(one.key)
+        if found is not None and found["run"] != current_run and "/" not in one.key[found.end() :]:
+            runs.setdefault(found["run"], []).append(one)
+    store.delete([one for states in [*runs.values()][limits.RUNS_WITH_STATE - 1 :] for one in states])
+    store.remove_empty_folders(keys.STATES_PREFIX)

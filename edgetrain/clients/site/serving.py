@@ -1,5 +1,6 @@
 """Run a site on a server: the steps of its state machine, in one process that asks for work."""
 
+import math
 import time
 from collections.abc import Callable
 from typing import Final
@@ -12,10 +13,12 @@ from edgetrain.clients.site.worker import Worker
 from edgetrain.contracts import SitePolicy
 from edgetrain.errors import ApiRefused, ApiUnavailable
 from edgetrain.storage.base import ObjectStore
+from edgetrain.storage.folder import DurableFolder
 from edgetrain.storage.parts import delete_parts
 
 #: Work in progress is kept as long as in a site's bucket.
 KEPT_SECONDS: Final = limits.SITE_WORK_DAYS * 86_400
+SWEEP_SECONDS: Final = 3_600
 
 
 def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: SitePolicy) -> bool:
@@ -56,11 +59,14 @@ def keep_working(
 ) -> None:
     """Call `once` without end. The pauses grow while the API does not answer. Raises `DeviceRefused` as `work_once` does."""
     pauses, said = Pauses(limits.SITE_POLL_SECONDS, limits.DEVICE_POLL_SECONDS), ""
+    swept_at = -math.inf
     while True:
         try:
-            if once():
-                sweep(store, time.time())
-            else:
+            has_worked = once()
+            # Refused work leaves files, too. After an error, an attempt that is not charged yet may still need its own.
+            if abs(time.time() - swept_at) >= SWEEP_SECONDS:
+                sweep(store, swept_at := time.time())
+            if not has_worked:
                 sleep(pauses.after(answered=True))
             said = ""
         except (ApiUnavailable, ApiRefused) as error:
@@ -74,3 +80,5 @@ def sweep(store: ObjectStore, now: float) -> None:
     store.delete(
         [one for prefix in layout.TEMPORARY for one in store.versions(prefix) if one.stored_at < now - KEPT_SECONDS]
     )
+    if isinstance(store, DurableFolder):
+        store.remove_empty_folders(layout.INBOX)

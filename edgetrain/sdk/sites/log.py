@@ -30,13 +30,13 @@ def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLo
     )
 
 
-def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str]) -> LogEntry:
-    """Return a record with its notes, if their keys are among those `noted`."""
+def read_entry(store: ObjectStore, record: AuditRecord, noted: set[str] | None = None) -> LogEntry:
+    """Return a record with its notes. With the keys of all that are `noted`, no others are looked for."""
     attempt = "" if record.about is None or record.event == "not accepted" else record.about.attempt
     found = [
         find_record(store, key, SiteNotes) or SiteNotes()
         for key in (layout.notes(attempt), layout.comparison(attempt))
-        if key in noted
+        if noted is None or key in noted
     ]
     comparison = next((one.comparison for one in found if one.comparison is not None), None)
     return LogEntry(record=record, notes=tuple(note for one in found for note in one.notes), comparison=comparison)

@@ -1,6 +1,6 @@
 """Run a site on this server, and show its log as it grows."""
 
-import itertools
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,7 +10,7 @@ from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
 from edgetrain.clients.site import membership
 from edgetrain.clients.site.courier import Courier
-from edgetrain.clients.site.serving import keep_working, work_once
+from edgetrain.clients.site.serving import keep_working, sweep, work_once
 from edgetrain.clients.site.worker import Worker
 from edgetrain.common.cores import cores_in_words, limited_to
 from edgetrain.contracts import SitePolicy
@@ -48,15 +48,13 @@ def serve(
             nonlocal told
             with limited_to(cores):
                 has_worked = work_once(store, courier, worker, current())
-            if store.find(layout.record(told + 1)) is not None:
-                noted, known = set(store.keys(layout.NOTES)), told
-                fresh = list(itertools.takewhile(lambda record: record.number > known, log.records()))
-                told = fresh[0].number
-                for record in reversed(fresh):
-                    tell(read_entry(store, record, noted))
+            for record in log.read_after(told):
+                told = record.number
+                tell(read_entry(store, record))
             return has_worked
 
         if once:
             work()
+            sweep(store, time.time())
         else:
             keep_working(work, store, say)

@@ -1,10 +1,11 @@
 """A device in a run whose strategy has a client side: its state, and the code that its owner allows."""
 
 import hashlib
+import os
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.clients.device.allowed_code import identify_code
 from edgetrain.contracts import ClientHalf, CountedUpdate
 from edgetrain.errors import UsageError
@@ -59,3 +60,17 @@ def test_code_is_allowed_by_its_file_or_its_hash(tmp_path):
     assert identify_code(str(file)).sha256 == identify_code(f" {SHA256.upper()}").sha256 == SHA256
     with pytest.raises(UsageError, match="expected a file"):
         identify_code(SHA256[:12])
+
+
+def test_a_new_run_deletes_the_states_of_old_ones_but_no_own_model(client: Client, monkeypatch):
+    monkeypatch.setattr(limits, "RUNS_WITH_STATE", 2)
+    stored = ["order.secret", "porch/c/own/weights.safetensors"]
+    stored += [f"porch/{run}/00001-{SHA256}.safetensors" for run in "cba"]
+    states = client.own / "client-state"
+    for at, name in enumerate(stored, 4_000_000_000):  # the clock has been set back since
+        (states / name).parent.mkdir(parents=True, exist_ok=True)
+        (states / name).touch()
+        os.utime(states / name, (at, at))
+    take_part(client, 1)
+    assert [(states / name).exists() for name in stored] == [True, True, False, False, True]
+    assert {path.name for path in (states / "porch").iterdir()} == {"a", "c", "run"}

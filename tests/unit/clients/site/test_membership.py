@@ -236,6 +236,15 @@ def test_a_changed_or_deleted_record_is_noticed(fault, number):
         del store.objects[key]
     with pytest.raises(DataInvalid, match=f"record {number} of the audit log was changed or deleted"):
         list(AuditLog(store).records())
+    with pytest.raises(DataInvalid, match=f"record {number} of the audit log was changed or deleted"):
+        AuditLog(store).read_after(number)
+
+
+def test_new_records_are_read_without_a_listing(monkeypatch):
+    log = AuditLog(store := MemoryStore())
+    written = [log.append(PAUSED) for _ in range(3)]
+    monkeypatch.setattr(store, "keys", None)
+    assert [log.read_after(number) for number in (0, 1, 3)] == [written, written[1:], []]
 
 
 def test_a_server_deletes_old_work_and_nothing_else(operator: Operator):
