@@ -167,6 +167,7 @@ DEFAULT_VERSIONS_PAGE: Final = 20
 
 # Runs through the API.
 RUNS_PAGE: Final = 20
+OVERVIEW_RUNS: Final = 1_000
 ROUNDS_PAGE: Final = 100
 RUN_RATE: Final = 1  # each start costs what the run costs
 RUN_BURST: Final = 5
@@ -254,8 +255,7 @@ DRIFT_OUTSIDE_SHARE: Final = 0.5  # of a number's values that are far from the t
 UNCOVERED_COLUMN_SHARE: Final = 0.25  # the same for a column's values beyond the reference
 UNCOVERED_SHARE: Final = 0.9  # and for a summary's, or without a reference
 FAULT_STEP_FACTOR: Final = 4  # by which a number's steps have to differ from the usual ones,
-FAULT_DAYS: Final = 3  # on this many days in a row,
-FAULT_DAYS_WITH_RESTS: Final = 5  # or on this many if it has rested before, such as at weekends
+FAULT_DAYS: Final = 3  # on this many days in a row
 DEVICE_LOST_SECONDS: Final = 8 * 86_400  # without a report, after which a silent device raises the alarm
 MAX_POOLED_SOURCES: Final = 1_000
 MAX_POOLED_HISTOGRAMS: Final = 10_000  # of their last days, which a tick judges in about two seconds

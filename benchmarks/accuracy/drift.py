@@ -76,6 +76,19 @@ def train(name: str, table: OrderedTable) -> Predictor:
     return Predictor(next(Path(name).rglob(keys.MODEL_FILE)).parent)
 
 
+def join_short_periods(rows: pd.DataFrame) -> pd.DataFrame:
+    """Return a device's rows with each period continued until it has enough of them to be judged, as a device's day is."""
+    joined: dict[object, object] = {}
+    waiting, size = [], 0
+    for period, count in rows.groupby(PERIOD).size().items():
+        waiting.append(period)
+        joined |= dict.fromkeys(waiting, period)
+        size += count
+        if size >= limits.MIN_COUNTED_ANSWERS:
+            waiting, size = [], 0
+    return rows.assign(**{PERIOD: rows[PERIOD].map(joined)})
+
+
 def answer_periods(predictor: Predictor, table: OrderedTable, rows: pd.DataFrame) -> Iterator[tuple[int, Day]]:
     """Answer one device's rows, and yield each period's number with its counts."""
     for _, own in rows.groupby(PERIOD):
@@ -123,7 +136,7 @@ class Replay:
 
 def measure(predictor: Predictor, table: OrderedTable, onsets: int) -> list[Findings]:
     """Return the findings with the version's reference and without. Each fault begins at `onsets` random devices and periods."""
-    rows = {str(device): own for device, own in table.field.groupby(DEVICE)}
+    rows = {str(device): join_short_periods(own) for device, own in table.field.groupby(DEVICE)}
     days = {device: dict(answer_periods(predictor, table, own)) for device, own in rows.items()}
     say(f"accuracy {sum(day.right for own in days.values() for day in own.values()) / len(table.field):.3f}")
     replays = [Replay(days, predictor.reference.counts if predictor.reference else None), Replay(days, None)]

@@ -46,4 +46,32 @@ def read_air(folder: Path) -> OrderedTable:
     return OrderedTable(rows[days < 0].sample(18_000, random_state=0), rows[days >= 0], columns, ("TEMP", "DEWP"))
 
 
-TABLES: Final[dict[str, Callable[[Path], OrderedTable]]] = {"office": read_office, "air": read_air}
+def read_steel(folder: Path) -> OrderedTable:
+    """Read a year of a steelworks' meter by the quarter of an hour. The first three months are for training."""
+    rows = pd.read_csv(folder / "Steel_industry_data.csv")
+    rows[DEVICE] = "steelworks"
+    rows[PERIOD] = pd.factorize(rows["date"].str[:10])[0]
+    rows[LABEL] = rows["Load_Type"]
+    is_training = rows[PERIOD] < 90
+    return OrderedTable(rows[is_training], rows[~is_training], list(rows.columns[1:8]))
+
+
+def read_bikes(folder: Path) -> OrderedTable:
+    """Read a year of a city's weather and rented bicycles by the hour. Every fourth period is for training."""
+    rows = pd.read_csv(folder / "SeoulBikeData.csv", encoding_errors="ignore")
+    columns = list(rows.columns[2:11])
+    rows[DEVICE] = "city"
+    rows[PERIOD] = pd.factorize(rows["Date"])[0] // HOURLY_PERIOD_DAYS
+    rows[LABEL] = np.where(rows["Rented Bike Count"] > 500, "busy", "quiet")
+    is_training = rows[PERIOD] % 4 == 0
+    return OrderedTable(
+        rows[is_training], rows[~is_training], columns, tuple(one for one in columns if "emperature" in one)
+    )
+
+
+TABLES: Final[dict[str, Callable[[Path], OrderedTable]]] = {
+    "office": read_office,
+    "air": read_air,
+    "steel": read_steel,
+    "bikes": read_bikes,
+}

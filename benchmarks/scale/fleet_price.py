@@ -19,9 +19,10 @@ from edgetrain import limits
 from edgetrain.clients.device.api import SPARE_SECONDS
 from edgetrain.clients.device.http import MAX_IDLE_SECONDS
 from edgetrain.federated.fleet.pace import COUNTED_SECONDS, RENEWED_SECONDS, SAMPLE
-from edgetrain.federated.fleet.sleep import compute_idle_pause
+from edgetrain.federated.fleet.sleep import REPORTS_PER_STAGE, compute_idle_pause
 from edgetrain.server.api.rounds import pacing
 from edgetrain.server.api.routes.base import SMALL_MB
+from edgetrain.server.operations.health_sweep import PAGE_DEVICES, PAUSE_SECONDS
 from edgetrain.server.reports import prices
 from tools import pages
 
@@ -40,10 +41,13 @@ LOG_BYTES, ANSWER_BYTES, HANDSHAKE_BYTES = 1_400, 500, 5_000
 UNITS: Final = {WORK: (1.5, 0), MODEL: (1, 0), "AddDeviceReport": (1, 2)}
 #: Assumed: processes of a function that keep a copy of the fleet's sample, and its rows in a read unit.
 PROCESSES, ROWS_IN_UNIT = 5, 14
-#: Assumed: the size of a device's counts of a day, which fits about 20 columns. Its row with the baseline has three times as much.
-COUNTS_KB: Final = 4
-#: WatchFleet and RunSchedules, and the queries of each while nothing is due.
-TICKS, TICK_QUERIES = 2, 3
+#: The size of a part of a device's counts with 20 columns, and of its row with three days and the history of its steps.
+COUNTS_KB: Final = 6
+WATCH_KB: Final = 21
+#: WatchFleet and RunSchedules, and the mean reads of each while nothing is due.
+TICKS, TICK_QUERIES = 2, 6
+#: Read units with which WatchFleet checks one device's health.
+SWEEP_UNITS: Final = 1.1
 PRICES: Final = {
     "API Gateway: requests": prices.HTTP_API_REQUEST,
     "API Gateway: data out": prices.DATA_OUT_GB,
@@ -118,15 +122,21 @@ def estimate_polls(
     }
 
 
-def estimate_watching(sharing: int) -> dict[str, float]:
-    """Return what the ticks use in a second, if this many devices share their counts. The fleet is judged once an hour."""
-    ticks, parts = TICKS / limits.TICK_SECONDS, sharing / DAY_SECONDS
-    judged = parts + sharing / 3_600
+def compute_parts_rate(devices: int, *, is_staged: bool) -> float:
+    """Return the parts of counts that these devices share in a second: at each day's end, and during stages of one day each."""
+    return devices * (1 + (REPORTS_PER_STAGE if is_staged else 0)) / DAY_SECONDS
+
+
+def estimate_watching(sharing: int, *, is_staged: bool = False) -> dict[str, float]:
+    """Return what the ticks use in a second, if this many devices share their counts. A sample is judged once an hour."""
+    ticks = TICKS / limits.TICK_SECONDS
+    parts = compute_parts_rate(sharing, is_staged=is_staged)
+    judged = parts + min(sharing, limits.MAX_POOLED_SOURCES) / 3_600
+    swept = sharing / (limits.TICK_SECONDS if sharing < PAGE_DEVICES else PAUSE_SECONDS)
     return {
-        "shared counts: reads": (parts + 3 * judged) * COUNTS_KB / 4,
-        "shared counts: writes": parts
-        * (2 + 3)
-        * COUNTS_KB,  # a part is put and deleted, and the device's row replaced
+        "shared counts: reads": (parts * COUNTS_KB + judged * WATCH_KB) / 4,
+        # A part is put and deleted, and the device's row is replaced with its small copy.
+        "shared counts: writes": parts * (2 * COUNTS_KB + WATCH_KB + 1),
         "shared counts: judging": prices.gb_seconds(
             limits.TICK_MEMORY_MB, parts * SECONDS["tick"] + judged * SECONDS[MODEL]
         ),
@@ -134,7 +144,7 @@ def estimate_watching(sharing: int) -> dict[str, float]:
         "ticks: their time": prices.gb_seconds(
             limits.TICK_MEMORY_MB, ticks * (SECONDS["tick"] + COLD_SHARE * COLD_SECONDS)
         ),
-        "ticks: reads": ticks * TICK_QUERIES,
+        "ticks: reads": ticks * TICK_QUERIES + swept * SWEEP_UNITS,
         "CloudWatch: metrics": (2 if sharing else 1) / MONTH_SECONDS,  # the distance, and the authoriser's cold starts
     }
 
@@ -142,8 +152,8 @@ def estimate_watching(sharing: int) -> dict[str, float]:
 def price_month(
     devices: int, routes: tuple[str, ...], *, is_awake: bool = False, every: float | None = None
 ) -> dict[str, Any]:
-    """Return the calculation for a month. A row's `amount` is for one request."""
-    used: Any = Counter(estimate_watching(devices if MODEL in routes else 0))
+    """Return the calculation for a month. A row's `amount` is for one request. A fleet that `is_awake` is in a roll-out's stages."""
+    used: Any = Counter(estimate_watching(devices if MODEL in routes else 0, is_staged=is_awake))
     pauses = {route: every or compute_pause(devices, route, len(routes), is_awake=is_awake) for route in routes}
     for route, pause in pauses.items():
         used.update(estimate_polls(devices, route, pause, len(routes), is_awake=is_awake))

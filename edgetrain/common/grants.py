@@ -6,7 +6,7 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
-ExecutionAction = Literal["StartExecution", "DescribeExecution", "StopExecution"]
+ExecutionAction = Literal["StartExecution", "DescribeExecution", "ListExecutions", "StopExecution"]
 TableAction = Literal["GetItem", "BatchGetItem", "PutItem", "UpdateItem", "DeleteItem", "Query"]
 
 

@@ -53,6 +53,10 @@ class Executions(Protocol):
         """Return the state of an execution, or None if it is no longer known."""
         ...
 
+    def list_newest(self, count: int) -> list[str]:
+        """Return the names of the executions that have started or ended last, newest first."""
+        ...
+
     def stop(self, arn: str, cause: str) -> None:
         """Abort an execution; one that has ended stays as it is."""
         ...
@@ -112,6 +116,12 @@ class StepFunctionsExecutions:
             _utc(reply["startDate"]),
             _utc(reply["stopDate"]) if "stopDate" in reply else None,
         )
+
+    def list_newest(self, count: int) -> list[str]:
+        """See `Executions`."""
+        with translated(f"executions of {self._state_machine}"):
+            reply = self._client.list_executions(stateMachineArn=self._state_machine, maxResults=count)
+        return [one["name"] for one in reply["executions"]]
 
     def list_running(self) -> list[Execution]:
         """Return the executions in progress."""

@@ -144,6 +144,14 @@ class S3ObjectStore:
         """Yield the keys under `prefix`, in order."""
         return (entry["Key"] for entry in self._entries(prefix))
 
+    def list_folders(self, prefix: str) -> Iterator[str]:
+        """Yield the names of the folders directly below `prefix`, which ends with a slash."""
+        with translated(f"s3://{self.bucket}/{prefix}"):
+            for page in self.client.get_paginator("list_objects_v2").paginate(
+                Bucket=self.bucket, Prefix=prefix, Delimiter="/"
+            ):
+                yield from (one["Prefix"][len(prefix) : -1] for one in page.get("CommonPrefixes", []))
+
     def listing(self, prefix: str) -> Iterator[ListedObject]:
         """Yield the objects under `prefix`, in order, each with its ETag."""
         return (ListedObject(entry["Key"], entry["ETag"], entry["Size"]) for entry in self._entries(prefix))

@@ -101,7 +101,8 @@ class RouteFunctions:
         return replace(
             spec.access,
             executions=tuple(
-                (action, machine if action == "StartExecution" else executions) for action in spec.executions
+                (action, machine if action in ("StartExecution", "ListExecutions") else executions)
+                for action in spec.executions
             ),
             answers=(machine,) if spec.answers_rounds else (),
         )

@@ -168,6 +168,7 @@ GRANTS = {
         *reads("Runs", RUN, *ROUND[-2:]),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} RUNS" for action in ("GetItem", "Query")),
         f"states:DescribeExecution {EXECUTIONS}",
+        "states:ListExecutions ${TrainingFederatedTraining}",
     },
     "GetRun": {
         *(f"s3:GetObject ${{RunsBucket.Arn}}/{key}" for key in ("runs/*/run.json", *ROUND)),
@@ -361,8 +362,10 @@ GRANTS = {
         *rows("Query GetItem PutItem", "WATCHES#*#*", "DRIFT#*#*", "ROLLOUTS", "ATTENTION"),
         *rows("Query DeleteItem", "COUNTS", "DUE-JUDGEMENTS", "ATTENTION"),
         *rows("PutItem", "SOURCES", "DUE-JUDGEMENTS"),
-        *rows("Query BatchGetItem", "DEVICES"),
+        *rows("Query BatchGetItem", "DEVICES", "SOURCES", "WATCHES#*#*"),
         *rows("Query", "DEVICE-REPORTS"),
+        *rows("Query PutItem DeleteItem", "DEVICE-FINDINGS"),
+        *rows("GetItem PutItem DeleteItem", "WATCH-FLEET"),
     },
     # It reads no example, and cannot write the permission to roll out.
     "RunSchedules": {
@@ -458,6 +461,11 @@ def test_only_its_rule_calls_a_tick_each_minute(aws: Assembly, tick: str) -> Non
     rule, function = properties(aws, "Events::Rule")[f"{tick}Tick"], f"${{{tick}Function.Arn}}"
     assert (rule["ScheduleExpression"], rule["State"]) == ("rate(1 minute)", "ENABLED")
     assert [(text(one["Arn"]), one["Input"]) for one in rule["Targets"]] == [(function, "{}")]
+    once = {"MaximumEventAgeInSeconds": 60, "MaximumRetryAttempts": 0}
+    assert rule["Targets"][0]["RetryPolicy"] == once
+    configs = {text(one["FunctionName"]): one for one in properties(aws, "Lambda::EventInvokeConfig").values()}
+    assert once.items() <= configs[f"${{{tick}Function}}"].items()
+    assert properties(aws, "Lambda::Function")[f"{tick}Function"]["Timeout"] == 60
     (allowed,) = (
         one for one in properties(aws, "Lambda::Permission").values() if text(one["FunctionName"]) == function
     )

@@ -128,6 +128,7 @@ NO_TRIGGERS = (
     "AWS::ApiGatewayV2",
     "AWS::IAM",
     "AWS::SSM",
+    "AWS::Lambda::EventInvokeConfig",
     "AWS::Lambda::Permission",
     "AWS::Lambda::Function",
 )

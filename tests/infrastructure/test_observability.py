@@ -44,6 +44,7 @@ WATCHED = {
         for tick in ("WatchFleet", "RunSchedules", "CentralRunSchedules")
     },
     "ModelNeedsAttention": (f"{EDGE} WatchFleetAlarming", "Maximum", 1),
+    "NewFinding": (f"{EDGE} WatchFleetNewFindings", "Maximum", 1),
     "RolloutStalled": (f"{EDGE} AddDeviceReportStalled", "Average", 5),
     **{
         name: found

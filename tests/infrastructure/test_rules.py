@@ -33,6 +33,7 @@ KINDS = {
     },
     CENTRAL: {
         "AWS::Events::Rule",
+        "AWS::Lambda::EventInvokeConfig",
         "AWS::Lambda::Permission",
         "AWS::SSM::Parameter",
         "AWS::IAM::Role",
@@ -70,6 +71,7 @@ KINDS = {
         "AWS::IAM::Role",
         "AWS::Lambda::Function",
         "AWS::Lambda::LayerVersion",
+        "AWS::Lambda::EventInvokeConfig",
         "AWS::Lambda::Permission",
         "AWS::Logs::LogGroup",
         "AWS::S3::Bucket",

@@ -261,7 +261,7 @@ class Device:
         news = (running.version if running else None, failure, problems, serious, self.health.has_refused)
         watcher, is_due = (
             self._watcher,
-            news != self._reported or is_urgent or self.clock() - self._reported_at >= seconds,
+            news != self._reported or is_urgent or abs(self.clock() - self._reported_at) >= seconds,
         )
         watcher.end_days(news[0])
         if is_due and self._stage:

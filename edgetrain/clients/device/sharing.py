@@ -28,6 +28,7 @@ class Sharing:
                 "--share-counts sends counts of a model's answers, which --no-metrics forbids: leave one out"
             )
         self.terms, self._logged = terms, ""
+        self._log: AuditLog | None = None
         self.min_group = TaskPolicy().min_group if terms.home is None else terms.rules.min_group
         self.min_answers = max(limits.MIN_COUNTED_ANSWERS, limits.MIN_PART_GROUPS * self.min_group)
 
@@ -44,6 +45,7 @@ class Sharing:
         if store.find(layout.PAUSED) is not None:
             return False
         if part.id != self._logged:
-            AuditLog(store).append(AuditRecord(event="sent", policy=terms.policy.sha256, counts={terms.task: part}))
+            self._log = self._log or AuditLog(store)
+            self._log.append(AuditRecord(event="sent", policy=terms.policy.sha256, counts={terms.task: part}))
             self._logged = part.id
         return True

@@ -18,7 +18,9 @@ MAX_USUAL_DAYS: Final = 14
 #: The days that are needed to call steps too small. Too large ones need a week, because the first days may be a weekend.
 MIN_USUAL_DAYS: Final = 2
 WEEK_DAYS: Final = 7
-#: A number that was odd on a larger share of its usual days, such as rain, is not judged. Weekends are two days of seven.
+#: A day is like a usual one if their sizes differ by less than this factor.
+LIKE_FACTOR: Final = 2
+#: A number that was odd on a larger share of its usual days, such as rain, may rest for any time. Weekends are two days of seven.
 MAX_ODD_SHARE: Final = 0.3
 
 
@@ -47,19 +49,16 @@ def hide_few_steps(steps: Steps | None, total: int, min_group: int) -> Steps | N
 def extend_history(history: StepHistory, steps: Steps, total: int) -> StepHistory:
     """Add a day of `total` values. Odd days become usual ones when they end, unless they were a fault."""
     size = _round_size(steps.size) if steps.moves >= MIN_MOVES else 0
-    needed = _count_needed_days(history.usual)
     is_measured = size > 0 or _is_still(steps, total)
-    if needed is not None and is_measured and _is_odd(size, history.usual):
-        is_judged = size < _compute_usual_size(history.usual) or len(history.usual) >= WEEK_DAYS
-        if is_judged:
-            return StepHistory(usual=history.usual, odd=(*history.odd, size)[-needed:])
-    harmless = () if len(history.odd) == needed else history.odd
+    if is_measured and _is_suspect(size, history.usual):
+        return StepHistory(usual=history.usual, odd=(*history.odd, size)[-WEEK_DAYS:])
+    harmless = () if _is_faulty(history) else history.odd
     return StepHistory(usual=(*history.usual, *harmless, size)[-MAX_USUAL_DAYS:])
 
 
 def find_step_fault(name: str, history: StepHistory) -> Fault | None:
-    """Return the fault of the column or summary `name`, if its steps have been odd for longer than a weekend explains."""
-    if len(history.odd) != _count_needed_days(history.usual):
+    """Return the fault of the column or summary `name`, if its steps have been odd for longer than a rest explains."""
+    if not _is_faulty(history):
         return None
     if history.odd[-1] == 0:
         return Fault(kind="stuck", name=name)
@@ -67,19 +66,28 @@ def find_step_fault(name: str, history: StepHistory) -> Fault | None:
     return Fault(kind="rescaled", name=name, factor=_round_size(factor))
 
 
-def _count_needed_days(usual: tuple[float, ...]) -> int | None:
-    """Return how many odd days in a row are a fault, or None if the usual days are too few or too uneven to tell."""
-    if sum(size > 0 for size in usual) < MIN_USUAL_DAYS:
-        return None
-    odd_days = sum(_is_odd(size, usual) for size in usual)
-    if odd_days == 0:
-        return limits.FAULT_DAYS
-    return limits.FAULT_DAYS_WITH_RESTS if odd_days <= MAX_ODD_SHARE * len(usual) else None
+def _is_faulty(history: StepHistory) -> bool:
+    """Return whether the odd days are a whole week, or include more than a weekend of days like no usual one."""
+    unseen_days = sum(_is_unseen(size, history.usual) for size in history.odd)
+    return unseen_days >= limits.FAULT_DAYS or len(history.odd) >= WEEK_DAYS
+
+
+def _is_suspect(size: float, usual: tuple[float, ...]) -> bool:
+    """Return whether a day is odd, and the usual days are enough and even enough to tell."""
+    if sum(one > 0 for one in usual) < MIN_USUAL_DAYS or not _is_odd(size, usual):
+        return False
+    if size > _compute_usual_size(usual) and len(usual) < WEEK_DAYS:
+        return False
+    return _is_unseen(size, usual) or sum(_is_odd(one, usual) for one in usual) <= MAX_ODD_SHARE * len(usual)
 
 
 def _is_odd(size: float, usual: tuple[float, ...]) -> bool:
     usual_size = _compute_usual_size(usual)
     return not usual_size / limits.FAULT_STEP_FACTOR < size < usual_size * limits.FAULT_STEP_FACTOR
+
+
+def _is_unseen(size: float, usual: tuple[float, ...]) -> bool:
+    return not any(one / LIKE_FACTOR <= size <= one * LIKE_FACTOR for one in usual)
 
 
 def _compute_usual_size(sizes: tuple[float, ...]) -> float:

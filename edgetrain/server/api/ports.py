@@ -102,6 +102,10 @@ class VersionStore(Protocol):
         """Return the keys that begin with `prefix`, in order."""
         ...
 
+    def list_folders(self, prefix: str) -> Iterator[str]:
+        """Return the names of the folders directly below `prefix`, which ends with a slash."""
+        ...
+
     def presigned(self, key: str, *, seconds: int) -> str:
         """Return a URL from which anyone may read the object for `seconds`."""
         ...

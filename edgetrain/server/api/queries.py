@@ -88,7 +88,20 @@ class RunsQuery(Contract):
         default="newest",
         description="The order. `rounds`: the most finished ones first. `result`: each task's best first",
     )
+    view: Literal["overview"] | None = Field(
+        default=None,
+        description=f"Look only at the newest runs and at {limits.OVERVIEW_RUNS:,} others, which is quick with any history",
+    )
     next: Identifier | None = Field(default=None, description=NEXT)
+
+
+class ModelsQuery(Contract):
+    """`GET /models`."""
+
+    view: Literal["overview"] | None = Field(
+        default=None,
+        description="List no version's files, which is quicker. `versions` then counts earlier deleted ones, too",
+    )
 
 
 class OptionsQuery(Contract):

@@ -34,9 +34,11 @@ class MemoryStateTable:
         self.run_rows[run_id] = change(self.run(run_id))
         return self.run_rows[run_id]
 
-    def runs(self) -> list[RunRow]:
+    def runs(self, limit: int | None = None) -> list[RunRow]:
         """See `StateTable`."""
-        return sorted(self.run_rows.values(), key=lambda row: row.created_at, reverse=True)
+        first = set(sorted(self.run_rows)[:limit])
+        rows = (row for row in self.run_rows.values() if row.run_id in first)
+        return sorted(rows, key=lambda row: row.created_at, reverse=True)
 
     def put_receipt(self, receipt: Receipt) -> Receipt:
         """See `StateTable`."""

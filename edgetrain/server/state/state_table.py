@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterable
+from itertools import islice
 from typing import TYPE_CHECKING, Protocol
 
 from edgetrain.common import row_keys
@@ -35,8 +36,8 @@ class StateTable(Protocol):
         """
         ...
 
-    def runs(self) -> list[RunRow]:
-        """Return all runs, newest first."""
+    def runs(self, limit: int | None = None) -> list[RunRow]:
+        """Return all runs, or the first `limit` by id, newest first."""
         ...
 
     def put_receipt(self, receipt: Receipt) -> Receipt:
@@ -114,9 +115,9 @@ class DynamoStateTable:
         """See `StateTable`."""
         return self._rows.change(row_keys.DYNAMO_RUNS, run_id, RunRow, lambda row: change(_there(run_id, row)))
 
-    def runs(self) -> list[RunRow]:
+    def runs(self, limit: int | None = None) -> list[RunRow]:
         """See `StateTable`."""
-        rows = self._rows.all(row_keys.DYNAMO_RUNS, RunRow)
+        rows = islice(self._rows.all(row_keys.DYNAMO_RUNS, RunRow), limit)
         return sorted(rows, key=lambda row: (row.created_at, row.run_id), reverse=True)
 
     # --- rounds

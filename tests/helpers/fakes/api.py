@@ -111,6 +111,10 @@ class FakeVersions(MemoryStore):
     def presigned(self, key: str, *, seconds: int) -> str:
         return f"https://models.example/{key}?expires={seconds}"
 
+    def list_folders(self, prefix: str) -> list[str]:
+        parts = (key.removeprefix(prefix).partition("/") for key in self.keys(prefix))
+        return sorted({name for name, slash, _ in parts if slash})
+
     def publish(
         self, task: str, version: int, files: dict[str, bytes], lineage: dict[str, Any] | None = None
     ) -> Manifest:

@@ -64,6 +64,9 @@ class MemoryExecutions:
     def named(self, name: str) -> Execution | None:
         return self.known.get(ARN + name)
 
+    def list_newest(self, count: int) -> list[str]:
+        return [arn.removeprefix(ARN) for arn in reversed(self.known)][:count]
+
     def stop(self, arn: str, cause: str) -> None:
         self.end(arn, "ABORTED", "RunStopped", cause)
 

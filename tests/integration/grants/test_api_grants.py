@@ -200,7 +200,7 @@ class Callers:
             ticket = next_ticket(device, DIGITS)
             spec = read_files(device, ticket)
         self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
-        self._ask("ListRuns", "GET", "/runs", headers=self.reviewer)
+        self._ask("ListRuns", "GET", "/runs?view=overview", headers=self.reviewer)
         live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
         assert live["waiting"]["places"] == 2
         self._ask("GetRunDetails", "GET", f"/runs/{run_id}/details", headers=self.operator)

@@ -1,23 +1,23 @@
 """The benchmark of drift counts what it finds, and also what it misses."""
 
-from collections import defaultdict
-
 import numpy as np
-import pytest
+import pandas as pd
 
 from benchmarks.accuracy import drift
+from benchmarks.accuracy.ordered_tables import DEVICE, LABEL, PERIOD, OrderedTable
 from edgetrain.models.inference.predictor import Predictor
-from tests.helpers.project import ROOT
+from edgetrain.tables import Columns, Number
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version
 
 
-@pytest.mark.slow
-def test_a_stuck_input_is_reported_and_other_meanings_of_labels_are_missed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(drift, "UNCHANGED_DAYS", 3)
-    predictor = Predictor(ROOT / "web" / "tests" / "golden" / "versions" / "prices")
-    x = np.random.default_rng(0).random((2000, *predictor.interface.shape), np.float32)
-    labels, rows = predictor.predict(x).values[:, 0], np.arange(len(x))
-    changes = [("none", "", x), ("stuck", "", x[0 * rows]), ("shuffled", "", x[::-1])]
-    data, misses = drift.FieldData(predictor, x, labels, rows % 2, [rows] * 10, changes), defaultdict(list)
-    found = [dict(zip(drift.COLUMNS, cells, strict=True)) for _, *cells in drift.replay(data, 1, misses)]
-    assert {(one["harmful"], one["reported"], one["days"], one["false"]) for one in found} == {("2", "1", "3", "0")}
-    assert misses == {"shuffled": [pytest.approx(2, abs=0.2)] * len(drift.LAYOUTS)}
+def test_a_stuck_sensor_is_reported_and_a_doubled_one_is_missed(monkeypatch, tmp_path):
+    use_matrices(monkeypatch)
+    columns = Columns(Number("a", mean=5, deviation=5), Number("b", mean=5, deviation=5))
+    predictor = Predictor(
+        write_version(tmp_path, spec_for((2,), ("a", "b"), table_columns=columns.to_json()), np.eye(2))
+    )
+    rows = pd.DataFrame(np.random.default_rng(0).normal(5, 1, (300, 2)), columns=["a", "b"])
+    rows = rows.assign(**{LABEL: rows.idxmax(axis=1), DEVICE: "one", PERIOD: rows.index // 30})
+    found, _ = drift.measure(predictor, OrderedTable(rows, rows, ["a", "b"]), onsets=1)
+    assert (found.periods, found.alarms) == (5, 0)
+    assert [(found.harmful[kind], found.reported[kind]) for kind in ("stuck at 0", "doubled")] == [(2, 2), (2, 0)]

@@ -24,8 +24,8 @@ export async function showOverview(screen: Screen): Promise<void> {
   try {
     const models = new Models(screen.api);
     const [{ runs }, catalogue, devices, signals] = await Promise.all([
-      new Runs(screen.api).page(null),
-      models.catalogue(),
+      new Runs(screen.api).page(null, "view=overview"),
+      models.catalogue("?view=overview"),
       screen.rights.operates ? findUnhealthy(new Devices(screen.api)) : [],
       screen.rights.operates ? fetchSignals(models) : [],
     ]);
@@ -135,7 +135,7 @@ async function findUnhealthy(devices: Devices): Promise<readonly Line[]> {
     );
     return next === null
       ? lines
-      : [[href, "Devices", "Not all were checked: edgetrain devices list shows all."], ...lines];
+      : [[href, "Devices", "Only the first are listed here one by one: edgetrain devices list shows all."], ...lines];
   } catch (error) {
     return [[href, "Devices", `Their health cannot be shown. ${messageFor(failureOf(error)).text}`]];
   }

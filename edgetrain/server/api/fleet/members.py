@@ -69,10 +69,11 @@ class Fleet:
         """Return these devices with their reports and their part in rounds."""
         ids = [row.device for row in rows]
         check_ins: dict[str, dict[str, CheckIn]] = {device: {} for device in ids}
-        for task in trained_tasks(self.models) if ids else ():
-            for check_in in self.devices.check_ins(task, ids):
-                check_ins[check_in.client][task] = check_in
+        tasks = trained_tasks(self.models) if ids else []
         with ThreadPoolExecutor(AT_ONCE) as pool:
+            for task, found in zip(tasks, pool.map(lambda task: self.devices.check_ins(task, ids), tasks), strict=True):
+                for check_in in found:
+                    check_ins[check_in.client][task] = check_in
             reports = list(pool.map(self.devices.reports, ids))
         describe = partial(_device, self._make_assessor(chain.from_iterable(reports)))
         return tuple(map(describe, rows, reports, check_ins.values()))

@@ -62,6 +62,19 @@ class Catalogue:
                 found.setdefault(parts[0], []).append(int(parts[1]))
         return {name: sorted(numbers, reverse=True) for name, numbers in found.items()}
 
+    def list_tasks(self) -> list[str]:
+        """Return the tasks that have a folder of versions."""
+        return sorted(self._store.list_folders(keys.models_prefix()))
+
+    def list_up_to_newest(self, task: str) -> list[int]:
+        """Return a task's newest published version and all numbers that were used before it, newest first."""
+        folders = self._store.list_folders(keys.models_prefix(task))
+        numbers = sorted((int(name) for name in folders if WHOLE.fullmatch(name)), reverse=True)
+        for at, version in enumerate(numbers):
+            if select_manifests(self._store.keys(keys.model_file(task, version, ""))):
+                return numbers[at:]
+        return []
+
     def manifest_bytes(self, task: str, version: int, *, cached: bool = True) -> bytes:
         """Return a version's manifest as stored.
 

@@ -1,13 +1,19 @@
 """`GET /models`: list the tasks that have versions, with those that their endpoints and devices run."""
 
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
 
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.models.inference.versions import is_detector
-from edgetrain.server.api.http import Request, Response, fresh, parameters
+from edgetrain.server.api.http import Request, Response, fresh, read_query
 from edgetrain.server.api.models.catalogue import Catalogue
 from edgetrain.server.api.models.messages import ModelEntry, ModelList, ServedVersion
+from edgetrain.server.api.queries import ModelsQuery
 from edgetrain.server.state.fleet.devices import DeviceStore
+
+#: Tasks that are looked up concurrently.
+AT_ONCE: Final = 8
 
 
 def list_models(
@@ -22,22 +28,26 @@ def list_models(
     """Return all of them. `first_versions` is as in `Catalogue.labelled`.
 
     Raises:
-        RequestRefused: the query has parameters.
+        RequestRefused: a parameter is wrong.
     """
-    parameters(request)
-    entries = []
-    for task, versions in sorted(catalogue.published().items()):
+    is_overview = read_query(request, ModelsQuery).view is not None
+
+    def describe(task: str) -> ModelEntry | None:
+        versions = catalogue.list_up_to_newest(task) if is_overview else catalogue.published(task).get(task)
+        if not versions:
+            return None
         rollout = devices.rollout(task)
-        entries.append(
-            ModelEntry(
-                task=task,
-                versions=len(versions),
-                newest=versions[0],
-                is_detector=is_detector(catalogue.manifest(task, versions[0])),
-                endpoint=ServedVersion(
-                    version=catalogue.live(task, first_versions), is_changing=False, is_deployed=has_endpoints
-                ),
-                rollout=None if rollout is None else RolloutDocument.of(rollout),
-            )
+        return ModelEntry(
+            task=task,
+            versions=len(versions),
+            newest=versions[0],
+            is_detector=is_detector(catalogue.manifest(task, versions[0])),
+            endpoint=ServedVersion(
+                version=catalogue.live(task, first_versions), is_changing=False, is_deployed=has_endpoints
+            ),
+            rollout=None if rollout is None else RolloutDocument.of(rollout),
         )
-    return fresh(ModelList(models=tuple(entries), can_roll_out=can_roll_out))
+
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        entries = tuple(filter(None, pool.map(describe, catalogue.list_tasks())))
+    return fresh(ModelList(models=entries, can_roll_out=can_roll_out))

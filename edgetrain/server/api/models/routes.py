@@ -131,6 +131,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         {200: Reply("All of them", release_messages.ModelList)},
         STORED,
         scopes=RELEASERS,
+        query=queries.ModelsQuery,
         function=Function(
             access=Access(
                 models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED), lists=(patterns.MODELS,)),

@@ -37,7 +37,8 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
         RequestRefused: a parameter is wrong.
     """
     query, admin = read_query(request, RunsQuery), is_admin(request)
-    rows, is_searched = _found(runs, rounds, [row for row in runs.rows() if _is_selected(row, query)], query.search)
+    stored = runs.rows() if query.view is None else runs.list_recent_rows()
+    rows, is_searched = _found(runs, rounds, [row for row in stored if _is_selected(row, query)], query.search)
     results = rounds.results(rows) if query.sort == "result" else {}
     rows.sort(key=_order(query.sort, results))
     page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)

@@ -96,7 +96,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)), state_table=(LISTS_RUNS,)
             ),
             variables=(MACHINE, RUNS, STATE_TABLE),
-            executions=("DescribeExecution",),
+            executions=("DescribeExecution", "ListExecutions"),
         ),
     ),
     "LaunchRun": ApiRoute(

@@ -2,9 +2,11 @@
 
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from edgetrain import limits
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import RequestRefused, RunNotFound
@@ -60,6 +62,14 @@ class Runs:
     def rows(self) -> list[RunRow]:
         """Return all rows, newest first."""
         return self._state_table.runs()
+
+    def list_recent_rows(self) -> list[RunRow]:
+        """Return a bounded number of rows, newest first. The table has them by id, so Step Functions names the newest ones."""
+        rows = {row.run_id: row for row in self._state_table.runs(limits.OVERVIEW_RUNS)}
+        for name in set(self._executions.list_newest(limits.RUNS_PAGE)) - rows.keys():
+            with suppress(RunNotFound):  # it was refused, or continues a run of another name
+                rows[name] = self._state_table.run(name)
+        return sorted(rows.values(), key=lambda row: (row.created_at, row.run_id), reverse=True)
 
     def settled(self, row: RunRow) -> RunState:
         """Return the status of a row's run."""

@@ -3,6 +3,7 @@
 import errno
 import io
 import json
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -12,12 +13,14 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.folders import Files
 from edgetrain.clients.device.http import Answer
 from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.shadow import Shadow
 from edgetrain.clients.device.sharing import Sharing
 from edgetrain.clients.device.sources import StandardInput
 from edgetrain.clients.device.terms import terms_of_options
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.clients.shared import layout
 from edgetrain.contracts import DeviceReport
+from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.drift import Counts, Histogram, Reference
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import ApiUnavailable
@@ -25,7 +28,9 @@ from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.sites.device_policy import read_device_terms
 from edgetrain.sdk.sites.owner import open_site
+from edgetrain.server.operations.watch_fleet import watch_fleet
 from edgetrain.tables import Category, Columns, Number
+from tests.helpers.fakes.counts import build_counts
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 
 COLUMNS = Columns(Number("pressure", mean=5.0, deviation=1.1), Category("line", ["A"]))
@@ -51,11 +56,11 @@ class Pump:
         monkeypatch.setattr(self.cloud, "request", record)
         self.roll_out(1)
 
-    def roll_out(self, version, spec=ROWS, **files):
-        model = json.dumps([[0, 1 / spec.x.size]] * spec.x.size).encode()
+    def roll_out(self, version, spec=ROWS, sign=1, plan=None, **files):
+        model = json.dumps([[0, sign / spec.x.size]] * spec.x.size).encode()
         files |= {keys.SPEC_FILE: spec.model_dump_json().encode(), keys.MODEL_FILE: model}
         files[keys.SELF_TEST_FILE] = make_self_test(model, spec)
-        self.cloud.rollouts.roll_out(self.cloud.versions.publish("objects", version, files), 100)
+        self.cloud.rollouts.roll_out(self.cloud.versions.publish("objects", version, files), 100, plan=plan)
 
     def start(self, *, shares=True, terms=None, disk=None):
         sharing = Sharing(terms or terms_of_options("objects")) if shares else None
@@ -291,3 +296,65 @@ def test_every_kind_of_input_is_counted_and_its_change_told(pump, tmp_path, kind
         assert pump.count_messages("has changed") == (gain != 1)
     assert pump.sizes == [(60, True)] * 3
     assert {one.subject for one in pump.parts[0].counts.histograms} == {"answer", "confidence", "input"}
+
+
+@pytest.mark.parametrize(("sign", "reason"), [(1, None), (-1, "against 0 % with version 1 on the same input")])
+def test_a_stage_gets_both_versions_answers_for_the_same_input(pump, sign, reason):
+    cloud = pump.cloud
+    pump.start().measure(100)
+    pump.roll_out(2, sign=sign, plan=StagePlan(percents=(100,), wait_seconds=3_600))
+    for _ in range(6):
+        pump.measure(80, -1)
+        cloud.now += 600
+    assert [part.counts.answers for part in pump.parts if part.version == 2] == [80, 80, 160]
+    watch_fleet(cloud.devices, cloud.versions, cloud.measures, cloud.clock())
+    rollout = cloud.devices.rollout("objects")
+    assert (rollout.is_settled, rollout.halt_reason) == (
+        not reason,
+        reason and f"100 % of its answers are 'fine', {reason}",
+    )
+
+
+def test_the_previous_version_gets_a_fifth_of_the_time():
+    clock, counts = SimpleNamespace(now=0), build_counts()
+
+    def answer(_):
+        clock.now += 1
+        return 1, SimpleNamespace(counts=counts), ()
+
+    shadow, compared = Shadow(lambda: clock.now), 0
+    while clock.now < 1000:
+        clock.now += 1
+        compared += shadow.add_answers(counts, SimpleNamespace(answer=answer), []) != counts
+    assert compared == pytest.approx(200 + 10, abs=1)
+
+
+def test_steps_are_the_same_row_by_row_and_a_stuck_sensor_is_told_across_versions(pump):
+    class Slow(io.BytesIO):
+        def read1(self, _size=-1):
+            return self.readline()
+
+    pump.start()
+    for version, (stream, values) in enumerate(
+        [(io.BytesIO, (3, 4, 7, 7)), (Slow, (3, 4, 7, 7)), *[(Slow, (5,) * 4)] * 3], 2
+    ):
+        assert not pump.count_messages("stuck")
+        pump.roll_out(version)
+        pump.answer(StandardInput(stream(("pressure,line\n" + "".join(f"{one},A\n" for one in values) * 15).encode())))
+        pump.end_day()
+    assert [part.counts.histograms[2].steps.size for part in pump.parts] == [
+        2.3,
+        2.3,
+        0,
+        0,
+        0,
+    ]  # the cube root of 1 * 3 * 4
+    assert pump.count_messages("may have a stuck sensor: pressure") == 1
+
+
+def test_a_deployment_that_knows_no_steps_still_gets_the_counts(pump):
+    refusal = Answer(400, {}, b'{"error": {"code": "body_invalid", "message": "unknown field"}}')
+    pump.start().reply = lambda answer, body: refusal if b'"steps"' in body else answer
+    pump.measure(500)
+    assert [part.counts.histograms[2].steps is None for part in pump.parts] == [False, True]
+    assert not pump.count_messages("counts")

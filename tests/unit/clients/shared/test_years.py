@@ -119,7 +119,6 @@ def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
             runner._look(is_last=False)
         if keeper and not cloud.away:
             device.send_news()
-        watcher._told.clear()  # it has an entry for each version
         year.sleep(seconds)
 
     runner._stopped.wait = answer_and_sleep

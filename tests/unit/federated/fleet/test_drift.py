@@ -4,8 +4,9 @@ import math
 
 import pytest
 
-from edgetrain.contracts.drift import RARE, Counts, Histogram, Watch
+from edgetrain.contracts.drift import LOUDNESS, NONE, RARE, UNKNOWN, Counts, Histogram, Steps, Watch
 from edgetrain.federated.fleet.drift import advance_watch, judge_fleet
+from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.histograms import hide_small_groups, list_differences
 
 
@@ -65,9 +66,9 @@ def test_a_source_is_judged_by_its_first_sound_days(bins, state):
 
 @pytest.mark.parametrize(("moved", "scope"), [(0, "none"), (1, "devices"), (6, "fleet")])
 def test_one_device_is_told_from_the_fleet(moved, scope):
-    watches = {str(at): watch_days({at: 500}, {-3 if at < moved else at: 500}) for at in range(10)}
+    watches = {str(at): watch_days({at - 2: 500}, {-3 if at < moved else at - 2: 500}) for at in range(10)}
     found = judge_fleet(watches, REFERENCE)
-    assert (found.scope, len(found.changed), found.is_alarming) == (scope, moved, moved > 0)
+    assert (found.scope, len(found.changed), found.is_alarming) == (scope, moved, False)
 
 
 def test_a_fleet_shows_what_its_devices_have_too_few_answers_for():
@@ -75,15 +76,97 @@ def test_a_fleet_shows_what_its_devices_have_too_few_answers_for():
     assert (found.scope, found.changed) == ("fleet", ())
 
 
+# The reference reaches from -1.85 to 1.38 deviations, and so with its margin from -3.47 to 2.99: bins -8 to 7.
 @pytest.mark.parametrize(
-    ("days", "is_outside"),
+    ("day", "is_outside"),
+    [({0: 375, 8: 125}, True), ({0: 376, 18: 124}, False), ({7: 500}, False), ({-8: 500}, False), ({-9: 500}, True)],
+)
+def test_a_quarter_of_a_day_beyond_the_reference_is_a_fault(day, is_outside):
+    watch = watch_days(day)
+    assert (watch.drift.state == "outside") == judge_fleet({"a": watch}, REFERENCE).is_alarming == is_outside
+
+
+def judge_days(days, reference=None):
+    watch = Watch(version=1)
+    for day in days:
+        watch = advance_watch(watch, hide_small_groups(day, 10), reference, ends_day=True)
+        yield watch.drift
+
+
+@pytest.mark.parametrize(
+    ("day", "state"), [({9: 450, 0: 50}, "outside"), ({9: 400, 0: 100}, "changed"), ({7: 500}, "changed")]
+)
+def test_without_a_reference_nearly_all_values_have_to_leave_the_first_days(day, state):
+    assert [one.state for one in judge_days([count({0: 500}), count(day)])] == ["learning", state]
+
+
+@pytest.mark.parametrize(
+    ("usual", "is_faulty"), [({"a": 500}, True), ({"a": 400, UNKNOWN: 100}, False), ({"a": 400, RARE: 100}, False)]
+)
+def test_unknown_categories_are_a_fault_unless_they_are_usual(usual, is_faulty):
+    (drift,) = judge_days([count({"a": 300, UNKNOWN: 200})], count(usual))
+    assert drift.is_faulty == is_faulty
+
+
+def move(size):
+    return count(
+        {0: 500}, steps=Steps(moves=400, repeats=100, size=size) if size else Steps(moves=1, repeats=499, size=7)
+    )
+
+
+WEEK = [1] * 7
+#: The steps on each day, and the first day with a fault.
+STEPS = {
+    "stuck": ([1, 1, 0, 0, 0, 0], 4),
+    "never moved": ([0] * 20, None),
+    "a smaller unit": ([1, 1, *[0.1] * 30], 4),
+    "a larger unit": ([*WEEK, 10, 10, 10], 9),
+    "three times as large": ([*WEEK, *[3] * 9], None),
+    "a season": ([1.1**day for day in range(60)], None),
+    "off at weekends, and at Easter": ([1, 1, 1, 1, 1, 0, 0] * 3 + [0, 0, 1], None),
+    "installed on a quiet Saturday": ([0.01, 0.01, 1, 1, 1, 1, 1] * 3, None),
+    "quiet at weekends, then stuck": ([1, 1, 0.1, 0.1, 1, 1, 1, 0, 0, 0], 9),
+    "off at weekends, then for a week": ([1, 1, 0, 0, 1, 1, 1, *[0] * 8], 13),
+    "rain": ([1, 0, 0, 1, 0, 1, *[0] * 20], None),
+}
+
+
+@pytest.mark.parametrize("case", STEPS)
+def test_steps_tell_a_fault_from_a_rest(case):
+    sizes, first = STEPS[case]
+    faulty = [day for day, drift in enumerate(judge_days(map(move, sizes), REFERENCE)) if drift.is_faulty]
+    assert faulty == ([] if first is None else [*range(first, len(sizes))])
+
+
+def test_a_fault_is_not_learned_and_so_is_found_again():
+    days = [*judge_days(map(move, [2, 2, 0, 0, 0, 2, 0, 0, 0, 2, 0.2, 0.2, 0.2]))]
+    assert {day: one.state for day, one in enumerate(days) if one.is_faulty} == {4: "stuck", 8: "stuck", 12: "rescaled"}
+    assert describe_drift(days[-1]) == "may get another unit: pressure moves in steps of 0.1 times the usual size"
+
+
+def test_a_number_that_mostly_rests_in_training_is_never_stuck():
+    assert not any(one.is_faulty for one in judge_days(map(move, STEPS["stuck"][0]), count({0: 900, 3: 100})))
+
+
+@pytest.mark.parametrize(("answer", "is_faulty"), [(NONE, False), ("dog", True)])
+def test_silence_is_no_fault(answer, is_faulty):
+    loudness = Histogram(subject="input", name=LOUDNESS, scale=1, bins={-14: 500})
+    (drift,) = judge_days(
+        [Counts(answers=500, histograms=(Histogram(subject="answer", categories={answer: 500}), loudness))]
+    )
+    assert drift.is_faulty == is_faulty
+
+
+@pytest.mark.parametrize(
+    ("moves", "shared"),
     [
-        ([{0: 475, 8: 25}, {0: 475, 18: 25}], True),
-        ([{0: 475, 18: 25}], False),
-        ([{0: 490, 18: 10}, {0: 460, 18: 40}], False),
-        ([{0: 90, 8: 10}, {0: 90, 18: 10}], False),
-        ([{0: 5000}, {0: 4975, 18: 25}], False),
+        (1, Steps(repeats=500)),
+        (2, Steps()),
+        (9, Steps()),
+        (10, Steps(moves=500, size=41_000)),
+        (499, Steps(moves=500, size=41_000)),
     ],
 )
-def test_a_few_far_values_count_only_if_they_are_new_and_enough(days, is_outside):
-    assert (watch_days(*days).drift.state == "outside") == is_outside
+def test_shared_steps_show_no_small_group_and_no_exact_size(moves, shared):
+    counts = count({0: 500}, steps=Steps(moves=moves, repeats=500 - moves, size=41_122))
+    assert hide_small_groups(counts, 10).histograms[0].steps == shared

@@ -1,9 +1,14 @@
 """The manual's price of a fleet follows from the list prices."""
 
+import json
+import subprocess
+import sys
+
 import pytest
 
 from benchmarks.scale import fleet_price
 from edgetrain import limits
+from tests.helpers.project import ROOT
 from tools import pages
 
 
@@ -30,3 +35,16 @@ def test_rare_polls_pay_for_logs_the_authoriser_and_a_connection() -> None:
     assert dollars["CloudWatch: logs"] == pytest.approx(5.0 * 0.50, abs=0.01)
     assert dollars["API Gateway: data out"] == pytest.approx(19.7 * 0.09, abs=0.01)
     assert dollars["Lambda: the routes and the authoriser"] == pytest.approx(2 * 3.84 * 0.20, abs=0.01)
+
+
+@pytest.mark.slow
+def test_a_day_of_stages_is_priced_as_a_devices_process_spends_it(tmp_path) -> None:
+    command = [sys.executable, "-m", "tests.helpers.devices.metered_day", str(tmp_path)]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=500)
+    assert done.returncode == 0, done.stderr
+    used, day = json.loads(done.stdout.splitlines()[-1]), fleet_price.DAY_SECONDS
+    priced = fleet_price.price_month(1, (fleet_price.MODEL,), is_awake=True)
+    assert used["is_staged"]
+    assert used["requests"] == pytest.approx(priced["requests"] / 30, rel=0.03)
+    assert 4 <= used["parts"] <= round(day * fleet_price.compute_parts_rate(1, is_staged=True))
+    assert 0.5 < used["writes"] / day / fleet_price.estimate_watching(1, is_staged=True)["shared counts: writes"] <= 1

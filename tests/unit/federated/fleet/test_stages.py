@@ -5,13 +5,13 @@ from functools import reduce
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import DeviceReport, DeviceRow, ReportRow
 from edgetrain.contracts.devices import RefusedInput
-from edgetrain.contracts.drift import Counts, Histogram, Reference, Watch, WatchRow
+from edgetrain.contracts.drift import Counts, Drift, Histogram, Reference, Watch, WatchRow
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, UsageError
-from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups
+from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, rename_subject
 from edgetrain.federated.fleet.rollouts import compute_first_percent, stands_still, version_for
 from edgetrain.federated.fleet.stage_plans import format_stage_options, parse_stage_plan
 from edgetrain.server.operations.advance_stages import advance_stages
@@ -230,7 +230,9 @@ def test_a_rollback_during_the_judgement_wins(monkeypatch):
     fleet = Fleet()
     fleet.answer()
     reports = fleet.cloud.devices.reports()
-    monkeypatch.setattr(fleet.cloud.devices, "reports", lambda: fleet.cloud.rollouts.roll_back("objects") and reports)
+    monkeypatch.setattr(
+        fleet.cloud.devices, "reports_after", lambda _: fleet.cloud.rollouts.roll_back("objects") and reports
+    )
     assert (fleet.tick().ordered.version, fleet.row.stages) == (1, None)
 
 
@@ -280,3 +282,48 @@ def test_changed_classes_do_not_let_hidden_ones_stand_for_any_answer(added, remo
     fleet = Fleet(comparison=Comparison(version=2, other_version=1, summary="", interface_change=change))
     fleet.answer(new, old)
     assert (fleet.tick().state, fleet.row.stages.index) == expected
+
+
+def office(answers, light, previous=None):
+    """Return answers with a column that is all in the bin `light`, and with the previous version's answers for that input."""
+    column = Histogram(subject="column", name="light", bins={light: answers.answers})
+    shadow = rename_subject(previous, "answer", "previous") if previous else ()
+    return Counts(answers=answers.answers, histograms=(*answers.histograms, column, *shadow))
+
+
+EMPTY, BUSY, FULL = count(empty=500), count(empty=200, used=300), count(used=500)
+FRIDAY, SUNDAY = office(BUSY, 5), office(EMPTY, 0)
+#: The device's counts in the stage, what it has counted with the previous version, and the outcome.
+OFFICES = {
+    "unchanged on its first Saturday": (office(EMPTY, 0, EMPTY), {"last_day": FRIDAY, "baseline": FRIDAY}, "pass"),
+    "swapped on a Saturday": (office(FULL, 0, EMPTY), {"last_day": FRIDAY}, "halt"),
+    "constant on a Monday": (office(EMPTY, 5, BUSY), {"last_day": SUNDAY, "baseline": FRIDAY}, "halt"),
+    "mends a drift": (office(BUSY, 9, FULL), {"baseline": FRIDAY}, "pass"),
+    "the previous version has a fault": (
+        office(EMPTY, 9, FULL),
+        {"drift": Drift(state="outside", answers=500)},
+        "wait",
+    ),
+    "the previous version had time for a part": (office(BUSY, 5, count(empty=250)), {}, "wait"),
+    "an earlier device on a Saturday": (SUNDAY, {"last_day": FRIDAY}, "wait"),
+    "an earlier device with a constant model": (office(EMPTY, 5), {"last_day": FRIDAY}, "halt"),
+}
+
+
+@pytest.mark.parametrize("case", OFFICES)
+def test_a_stage_compares_like_with_like(case):
+    counts, before, outcome = OFFICES[case]
+    fleet = Fleet(1, "100")
+    fleet.answer(counts)
+    fleet.share("d0", 1, **before)
+    row = fleet.tick()
+    assert (row.is_settled, row.state == "HALTED") == (outcome == "pass", outcome == "halt")
+
+
+def test_a_stage_reads_the_counts_of_a_sample(monkeypatch):
+    monkeypatch.setattr(limits, "MAX_POOLED_SOURCES", 20)
+    fleet = Fleet(300, "50,100")
+    fleet.answer(CONSTANT)
+    fleet.cloud.table.reads.clear()
+    assert fleet.tick().state == "HALTED"
+    assert fleet.cloud.table.reads.count("WATCHES#objects#2") == 40

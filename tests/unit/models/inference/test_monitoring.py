@@ -9,7 +9,7 @@ from PIL import Image
 
 from edgetrain import keys, limits
 from edgetrain.contracts.tasks import INPUT_KIND
-from edgetrain.federated.fleet.drift import find_outside
+from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, compute_edge, list_differences
 from edgetrain.inputs import Images, Sound, Windows
 from edgetrain.inputs.images import encode as image_encoding
@@ -108,9 +108,9 @@ def test_files_and_batches_share_one_note(load, tmp_path):
 
 def test_a_reference_replaces_a_mean_that_the_data_have_left(load):
     moved = make_houses() * [14.5, 1, 1]
-    assert find_outside(load(describe_table(HOUSES)).predict(moved, count=True).counts).name == "lat"
+    assert list_outside(load(describe_table(HOUSES)).predict(moved, count=True).counts)[0].name == "lat"
     answers = load(describe_table(HOUSES), moved).predict(moved, count=True)
-    assert (answers.notes, find_outside(answers.counts)) == ((), None)
+    assert (answers.notes, list_outside(answers.counts)) == ((), [])
 
 
 def test_each_kind_of_column_is_counted_without_a_cells_text(load):

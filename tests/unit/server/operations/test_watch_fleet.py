@@ -2,6 +2,8 @@
 
 import json
 import math
+from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -9,18 +11,21 @@ from edgetrain import keys, limits
 from edgetrain.common import row_keys
 from edgetrain.contracts import DeviceRow
 from edgetrain.contracts.devices import StagePlan
-from edgetrain.contracts.drift import ENDPOINT, Drift, HistogramDifference, ReceivedCounts, Reference
+from edgetrain.contracts.drift import ENDPOINT, Attention, Drift, HistogramDifference, ReceivedCounts, Reference, Steps
 from edgetrain.errors import DataInvalid, DataNotFound, DeviceNotFound, TransientError
 from edgetrain.federated.fleet.drift_words import describe_drift
-from edgetrain.federated.fleet.watches import drop_inputs
 from edgetrain.sdk.fleet.devices import accept_drift, list_devices
-from edgetrain.server.operations import signals
+from edgetrain.server.operations import health_sweep, signals
+from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.watch_fleet import watch_fleet
 from tests.helpers.api.console import Console
 from tests.helpers.fakes.counts import build_counts, build_part
 
 DAY = 86_400
 MOVED = "has changed: pressure is between 4.5 and 5.5 in 0 % of {} answers, usually 100 %"
+#: A bin far from the training data, and the words for it.
+FAR = 20
+OUTSIDE = "gets input far outside the training data: pressure is between -8 and 18 in 0 % of {} answers, and nearly always in training"
 
 
 class Watched:
@@ -38,9 +43,9 @@ class Watched:
         body = Reference(counts=build_counts()).model_dump_json().encode()
         self.cloud.versions.put(keys.model_file("objects", 1, keys.REFERENCE_FILE), body)
 
-    def report(self, name, part):
+    def report(self, name, part, **fields):
         body = dict.fromkeys(("pictures", "errors", "queued", "dropped"), 0) | {"task": "objects", "software": "1"}
-        body |= {"version": part.version, "counts": part.model_dump(mode="json")}
+        body |= {"version": part.version, "counts": part.model_dump(mode="json"), **fields}
         caller = {"device": f"id-{name}", "token": build_part(None).id, "until": "0"}
         event = {"routeKey": "POST /device/reports", "requestContext": {"authorizer": {"lambda": caller}}}
         return self.cloud.play(event | {"body": json.dumps(body, separators=(",", ":"))})
@@ -53,7 +58,8 @@ class Watched:
     def tick(self):
         self.cloud.measures.take()
         watch_fleet(self.cloud.devices, self.cloud.versions, self.cloud.measures, self.cloud.clock())
-        return {one.name.removeprefix("WatchFleet"): one.value for one in self.cloud.measures.take()}
+        measured = sorted(self.cloud.measures.take(), key=lambda one: one.value)  # the alarms take the maximum
+        return {one.name.removeprefix("WatchFleet"): one.value for one in measured}
 
     def play_day(self, *bins):
         self.cloud.now += DAY
@@ -76,7 +82,7 @@ def fleet():
 @pytest.fixture
 def changed(fleet):
     fleet.play_day(0, 0, 0)
-    assert fleet.play_day(0, 4, 0)["Alarming"] == 1
+    assert fleet.play_day(0, FAR, 0)["Alarming"] == 1
     return fleet
 
 
@@ -85,11 +91,15 @@ def test_an_idle_tick_writes_logs_and_measures_nothing(fleet, caplog, monkeypatc
     caplog.clear()
     fleet.cloud.table.reads.clear()
     monkeypatch.setattr(fleet.cloud.table, "put_item", None)
-    assert (fleet.tick(), caplog.text, fleet.cloud.table.reads) == ({}, "", ["ROLLOUTS"])
+    assert (fleet.tick(), caplog.text, Counter(fleet.cloud.table.reads)) == (
+        {},
+        "",
+        {"ROLLOUTS": 2, "WATCH-FLEET": 2, "DEVICE-REPORTS": 3, "SOURCES": 3},
+    )
 
 
-def test_one_changed_device_is_named_by_every_entrance_until_it_is_mended(changed):
-    summary, reason = f"Device b {MOVED.format(500)}. It is the only one of 3 devices.", f"it {MOVED.format(500)}"
+def test_one_faulty_device_is_named_by_every_entrance_until_it_is_mended(changed):
+    summary, reason = f"Device b {OUTSIDE.format(500)}. It is the only one of 3 devices.", f"it {OUTSIDE.format(500)}"
     assert changed.list_summaries() == [summary]
     assert summary in changed.get("/models/objects/1/monitoring")["summary"]
     (device,) = changed.get("/devices?health=unhealthy")["devices"]
@@ -97,32 +107,37 @@ def test_one_changed_device_is_named_by_every_entrance_until_it_is_mended(change
     listed = list_devices(changed.cloud.devices, changed.cloud.clock())
     assert [(one.tasks[0].health, one.tasks[0].drift) for one in listed.devices[:2]] == [
         ("healthy", "steady"),
-        ("unhealthy", "changed"),
+        ("unhealthy", "outside"),
     ]
     assert all(row.report.counts is None for row in changed.cloud.devices.reports())
-    assert changed.tick() == {"Alarming": 1}
-    changed.play_day(0, 4, 0)
+    assert changed.tick() == {"Alarming": 1, "NewFindings": 0}
+    changed.play_day(0, FAR, 0)
     assert changed.store.list_attention()[0].since == listed.attention[0].since
     assert (changed.play_day(0, 0, 0), changed.list_summaries()) == ({"Distance": 0}, [])
 
 
-def test_a_change_of_all_devices_is_the_fleets(fleet):
+def test_a_change_of_all_devices_is_shown_and_is_no_fault(fleet):
     fleet.put_reference()
     fleet.play_day(0, 0, 0)
     distances = {"Distance": 100 - 300 * math.sqrt(2 / 1500), "ReferenceDistance": 100 - 300 * math.sqrt(4 / 1500)}
-    assert fleet.play_day(4, 4, 4) == pytest.approx(distances | {"Alarming": 1})
-    assert fleet.list_summaries() == [f"The fleet of 3 devices {MOVED.format('1,500')}."]
+    assert fleet.play_day(4, 4, 4) == pytest.approx(distances)
+    assert f"The fleet of 3 devices {MOVED.format('1,500')}." in fleet.get("/models/objects/1/monitoring")["summary"]
+    listed = list_devices(fleet.cloud.devices, fleet.cloud.clock())
+    assert ({(one.tasks[0].health, one.tasks[0].drift) for one in listed.devices}, listed.attention) == (
+        {("healthy", "changed")},
+        (),
+    )
 
 
 def test_on_a_first_day_only_input_far_outside_is_alarming(fleet):
     fleet.put_reference()
     assert "Alarming" not in fleet.play_day(4)
-    assert fleet.list_summaries()[0].startswith("Device a differs from the test data: pressure")
+    assert fleet.store.list_drift("objects", 1)[-1].summary.startswith("Device a differs from the test data: pressure")
     assert fleet.play_day(4, 20)["Alarming"] == 1
     assert fleet.list_summaries()[0].startswith("Device b gets input far outside the training data: pressure")
 
 
-@pytest.mark.parametrize("cause", ["revoked", "silent", "replaced", "accepted", "all accepted"])
+@pytest.mark.parametrize("cause", ["revoked", "replaced", "accepted", "all accepted"])
 def test_the_alarm_ends_with_its_cause(changed, cause):
     cloud = changed.cloud
     cloud.roll_out(2, 50)
@@ -131,10 +146,9 @@ def test_the_alarm_ends_with_its_cause(changed, cause):
     assert changed.tick()["Alarming"] == 1
     if cause == "revoked":
         cloud.devices.revoke("id-b", "today")
-    elif cause == "silent":
-        cloud.now += 2 * DAY
     elif cause == "replaced":
         cloud.rollouts.roll_out(changed.console.catalogue.manifest("objects", 2), 100)
+        changed.report("b", build_part(None, 2))
     else:
         accept_drift(cloud.devices, "objects", "b" if cause == "accepted" else None)
     assert "Alarming" not in changed.tick()
@@ -147,8 +161,10 @@ def test_after_an_accepted_change_the_new_input_is_the_usual_one(changed):
     with pytest.raises(DataNotFound, match="'other' has no counts"):
         accept_drift(changed.cloud.devices, "other", None)
     accept_drift(changed.cloud.devices, "objects", "b")
-    assert [row.source for row in changed.store.read_watches("objects", 1)] == ["id-a", "id-c"]
-    assert ["Alarming" in changed.play_day(0, index, 0) for index in (4, 4, 0)] == [False, False, True]
+    assert [row.source for row in changed.store.read_watches("objects", 1) if row.watch.last_day] == ["id-a", "id-c"]
+    changed.put_reference()
+    days = [(0, 9, 0), (0, 9, 0), (0, FAR, 0), (9, 9, 0)]
+    assert ["Alarming" in changed.play_day(*day) for day in days] == [False, False, True, True]
 
 
 @pytest.mark.parametrize(
@@ -160,15 +176,15 @@ def test_a_repeated_part_and_an_interrupted_tick_count_once(fleet, monkeypatch, 
 
     fleet.play_day(0)
     fleet.cloud.now += DAY
-    first = build_part(build_counts(4, 200), ends_day=False)
-    for part in (first, first, build_part(build_counts(4, 300))):
+    first = build_part(build_counts(FAR, 200), ends_day=False)
+    for part in (first, first, build_part(build_counts(FAR, 300))):
         fleet.report("a", part)
     with monkeypatch.context() as patch:
         patch.setattr(fleet.store, step, fail)
         with pytest.raises(TransientError):
             fleet.tick()
     fleet.tick()
-    assert fleet.list_summaries() == [f"Device a {MOVED.format(500)}."]
+    assert fleet.list_summaries() == [f"Device a {OUTSIDE.format(500)}."]
     assert [*fleet.store.read_received(), *fleet.store.list_due_judgements()] == []
 
 
@@ -186,7 +202,7 @@ def test_one_tasks_error_stops_no_other(fleet):
     with pytest.raises(DataInvalid):
         fleet.play_day(20)
     assert "WatchFleetAlarming" in [one.name for one in fleet.cloud.measures.take()]
-    assert [one.task for _, one in fleet.store.read_received()] == ["broken"]
+    assert (len([*fleet.store.read_watches("broken", 1)]), [*fleet.store.read_received()]) == (1, [])
 
 
 @pytest.mark.parametrize(
@@ -223,14 +239,14 @@ def test_too_large_counts_are_refused_and_those_of_another_version_are_not_kept(
 
 
 def test_the_endpoint_is_judged_apart_after_24_hours(fleet):
-    for index in (0, 4):
+    for index in (0, FAR):
         for seconds in (1, DAY - 1, 1):
             assert fleet.list_summaries() == []
             fleet.cloud.now += seconds
             fleet.serve(build_part(build_counts(index, 100), ends_day=False))
             fleet.tick()
     fleet.play_day(0)
-    assert fleet.list_summaries() == [f"The endpoint {MOVED.format(300)}."]
+    assert fleet.list_summaries() == [f"The endpoint {OUTSIDE.format(300)}."]
     assert fleet.store.list_drift("objects", 1)[-1].sources == 1
 
 
@@ -251,23 +267,23 @@ def test_a_stage_gets_only_the_answers_that_arrive_in_it(fleet):
 def test_a_large_fleet_is_judged_once_an_hour(fleet, monkeypatch):
     monkeypatch.setattr(signals, "MAX_PROMPT_SOURCES", 2)
     fleet.play_day(0, 0, 0)
-    fleet.report("a", build_part(build_counts(4)))
-    assert fleet.tick() == {}
+    fleet.report("a", build_part(build_counts(FAR)))
+    assert "Distance" not in fleet.tick()
     fleet.cloud.now += 3_601
-    assert fleet.tick()["Alarming"] == 1
+    assert fleet.tick()["Distance"] == pytest.approx(100 - 300 * math.sqrt(2 / 500))
 
 
 def test_a_long_chart_keeps_each_days_worst_point_and_the_latest(fleet, monkeypatch):
     def list_states():
         return [one["drift"]["state"] for one in fleet.get("/models/objects/1/monitoring")["drift"]]
 
-    for index in (0, 4, 0, 0):
+    for index in (0, FAR, 0, 0):
         fleet.cloud.now += 60
         fleet.report("a", build_part(build_counts(index)))
         fleet.tick()
-    assert list_states() == ["learning", "changed", "steady", "steady"]
+    assert list_states() == ["learning", "outside", "steady", "steady"]
     monkeypatch.setattr(limits, "MAX_CHART_POINTS", 3)
-    assert list_states() == ["changed", "steady"]
+    assert list_states() == ["outside", "steady"]
     items = fleet.cloud.table.rows[row_keys.dynamo_drift("objects", 1)].values()
     (kept,) = (item for item in items if int(item["expires_at"]["N"]) > fleet.cloud.now + 8 * DAY)
     assert json.loads(kept["body"]["S"])["is_alarming"]
@@ -298,5 +314,86 @@ def test_a_judgement_holds_a_bounded_number_of_histograms(changed, monkeypatch):
     monkeypatch.setattr(limits, "MAX_POOLED_HISTOGRAMS", 4)
     changed.play_day(0, 0, 0)
     assert changed.store.list_drift("objects", 1)[-1].sources == 2
-    watch = drop_inputs(next(changed.store.read_watches("objects", 1))).watch
-    assert [one.subject for day in (watch.last_day, watch.baseline) for one in day.histograms] == ["answer"] * 2
+    assert changed.play_day(0, 0, FAR)["Alarming"] == 1
+    assert changed.list_summaries() == [f"Device c: it {OUTSIDE.format(500)}."]
+
+
+def test_a_standing_finding_hides_no_new_one(changed):
+    def count_news():
+        return [changed.tick()["NewFindings"] for _ in range(2)]
+
+    assert changed.play_day(0, FAR, 0)["NewFindings"] == 0
+    assert changed.play_day(0, FAR, FAR)["NewFindings"] == 1
+    assert changed.list_summaries()[0].endswith("Faults show on 2 of 3 devices: b, c.")
+    one = build_counts(FAR)
+    two = one.model_copy(
+        update={"histograms": (*one.histograms, one.histograms[1].model_copy(update={"name": "heat"}))}
+    )
+    changed.report("b", build_part(two))
+    assert count_news() == [1, 0]
+    assert "also faulty: heat (outside)" in changed.list_summaries()[0]
+    for counts in (one, two):
+        changed.serve(build_part(counts))
+        assert count_news() == [1, 0]
+    changed.store.set_attention(
+        Attention(task="other", kind="schedule", version=None, since="today", is_alarming=True, summary="")
+    )
+    assert count_news() == [1, 0]
+
+
+def test_a_device_that_does_not_do_its_job_raises_the_alarm_once_for_each_cause(fleet):
+    def report(count, *problems):
+        refused = {"version": 1, "count": count, "total": 100, "cause": "missing_columns", "columns": ["heat"]}
+        fleet.report("a", build_part(None), refused=refused, problems=problems)
+        return fleet.tick().get("NewFindings")
+
+    assert [report(1, "own_model"), report(50), report(60), report(60, "disk_full")] == [None, 1, 0, 1]
+    assert fleet.list_summaries() == ["Device a: its disk is full; it refuses input: missing columns (heat)."]
+    assert (report(1), fleet.list_summaries(), fleet.cloud.table.rows[row_keys.DYNAMO_DEVICE_FINDINGS]) == (
+        None,
+        [],
+        {},
+    )
+
+
+def test_a_device_may_be_off_for_a_week(fleet):
+    fleet.play_day(0, 0)
+    assert ["Alarming" in fleet.play_day(0) for _ in range(9)] == [False] * 8 + [True]
+    assert fleet.list_summaries() == ["Device b: it has not reported for 8 days: revoke it if it is gone."]
+    fleet.cloud.devices.revoke("id-b", "today")
+    assert fleet.tick() == {}
+
+
+def test_a_stuck_sensor_is_found_although_each_day_has_a_new_version(fleet):
+    for version, steps in enumerate([Steps(moves=500, size=1)] * 2 + [Steps(repeats=500)] * 3, 2):
+        assert fleet.list_summaries() == []
+        fleet.cloud.now += DAY
+        fleet.cloud.roll_out(version)
+        fleet.report("a", build_part(build_counts(steps=steps), version))
+        fleet.tick()
+    assert fleet.list_summaries() == [
+        "Device a may have a stuck sensor: pressure used to move, and now keeps one value."
+    ]
+
+
+def test_what_a_tick_has_no_time_for_is_done_by_the_next(fleet, monkeypatch):
+    monkeypatch.setattr("edgetrain.server.operations.watch_fleet.PARTS_ALLOWANCE", Allowance(0, 60))
+    monkeypatch.setattr(health_sweep, "ALLOWANCE", Allowance(60, 0))
+    monkeypatch.setattr(health_sweep, "PAGE_DEVICES", 1)
+    for name in "abc":
+        fleet.report(name, build_part(build_counts()), problems=[] if name == "a" else ["disk_full"])
+    ticks = [(fleet.tick().get("NewFindings"), len([*fleet.store.read_received()])) for _ in range(4)]
+    assert ticks == [(None, 2), (1, 1), (1, 0), (0, 0)]
+    assert fleet.list_summaries() == ["Device c: its disk is full. It is one of 2 devices that do not do their job."]
+    fleet.cloud.table.reads.clear()
+    fleet.tick()
+    assert row_keys.DYNAMO_REPORTS not in fleet.cloud.table.reads
+
+
+def test_rows_of_43c70d34_open_and_their_alarm_for_a_change_ends(fleet):
+    fleet.cloud.table.rows |= json.loads((Path(__file__).parent / "changed_43c70d34.json").read_text())
+    assert fleet.list_summaries() == [f"Device b {MOVED.format(500)}. It is the only one of 3 devices."]
+    fleet.cloud.now += 2 * DAY + 3_540
+    fleet.tick()
+    assert "Alarming" not in fleet.tick()
+    assert fleet.play_day(0, 9, 0)["Alarming"] == 1

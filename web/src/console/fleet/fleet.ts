@@ -7,8 +7,6 @@ import * as responses from "../responses";
 
 /** Rows of a page. */
 const LIMIT = 25;
-/** The most requests of one search for unhealthy devices. */
-const MAX_SEARCHES = 5;
 
 export type Device = responses.DeviceEntry;
 export type Site = responses.SiteEntry;
@@ -65,22 +63,8 @@ export class Devices extends Members<Device> {
   }
 
   /** Find the first unhealthy devices. `next` is set if the search has not covered the whole fleet. */
-  async findUnhealthy(): Promise<Page<Device>> {
-    const members: Device[] = [];
-    let next: string | null = null;
-    let searches = 0;
-    do {
-      const query: URLSearchParams = new URLSearchParams({
-        health: "unhealthy",
-        limit: String(LIMIT),
-        ...(next !== null && { next }),
-      });
-      const page: Page<Device> = await request(this.api, `/devices?${query}`, pageOfDevices);
-      members.push(...page.members);
-      next = page.next;
-      searches += 1;
-    } while (next !== null && members.length < LIMIT && searches < MAX_SEARCHES);
-    return { members, next, isComplete: true };
+  findUnhealthy(): Promise<Page<Device>> {
+    return request(this.api, `/devices?health=unhealthy&limit=${LIMIT}`, pageOfDevices);
   }
 
   /** Create the code with which a new device joins. */

@@ -21,8 +21,8 @@ export class Models {
   constructor(private readonly api: Api) {}
 
   /** Fetch the tasks that have published versions. */
-  catalogue(): Promise<Catalogue> {
-    return request(this.api, "/models", responses.ModelList);
+  catalogue(query = ""): Promise<Catalogue> {
+    return request(this.api, `/models${query}`, responses.ModelList);
   }
 
   /** Fetch a page of versions, newest first. */
