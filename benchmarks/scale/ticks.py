@@ -4,6 +4,7 @@ benchmarks/README.md describes the method.
 """
 
 import argparse
+import hashlib
 import resource
 import sys
 import time
@@ -48,7 +49,7 @@ UNHEALTHY_EVERY: Final = 100
 #: The processor seconds that a tick and a page may take.
 MAX_TICK_SECONDS: Final = 20
 MAX_PAGE_SECONDS: Final = 2
-MAX_TICKS: Final = 50
+MAX_TICKS: Final = 30
 
 
 def make_counts() -> Counts:
@@ -63,7 +64,9 @@ def store_fleet(cloud: MemoryServices, task: str, devices: list[str], version: i
 
     def receive(source: str, name: str, *, ends_day: bool = True) -> ReceivedCounts:
         part = CountsPart(id=name, version=version, counts=counts, ends_day=ends_day)
-        return ReceivedCounts(task=task, source=source, received_at=NOW.isoformat(), part=part)
+        return ReceivedCounts(
+            task=task, source=source, received_at=YESTERDAY if ends_day else NOW.isoformat(), part=part
+        )
 
     row = add_part(None, receive(OWN_KEY, "first"), counts, YESTERDAY)
     row = add_part(row, receive(OWN_KEY, "second"), counts, YESTERDAY)
@@ -125,8 +128,15 @@ def store_versions(cloud: MemoryServices, task: str, versions: int) -> None:
         loss="own",
         client=contracts.ClientSettings(),
     )
-    cloud.objects.put(keys.program_pointer(task), contracts.ProgramPointer(task=task, program_id="p"))
-    cloud.objects.put(keys.program_file(task, "p", keys.SPEC_FILE), spec)
+    body = spec.model_dump_json().encode()
+    file = contracts.FileEntry(
+        name=keys.SPEC_FILE,
+        key=keys.program_file(task, "p", keys.SPEC_FILE),
+        sha256=hashlib.sha256(body).hexdigest(),
+        size=len(body),
+    )
+    cloud.objects.put(keys.program_pointer(task), contracts.ProgramPointer(task=task, program_id="p", files=(file,)))
+    cloud.objects.put(file.key, spec)
     for version in range(1, versions + 1):
         manifest = contracts.Manifest(
             task=task, version=version, created_at=YESTERDAY, files=(), metrics={}, lineage={}

@@ -46,7 +46,7 @@ def test_a_fleet_notices_a_change_mends_it_and_stops_a_bad_version(tmp_path):
             instead={"--detach": f"--detach --port {port}", "& done": "& echo $! >> pids; done"},
             after={
                 "edgetrain models rollout pumps 1": keep_pumps,
-                "edgetrain models show pumps": lambda _: wait_for_metric("WatchFleetAlarming"),
+                "edgetrain devices list": lambda _: wait_for_metric("WatchFleetAlarming"),
                 "edgetrain schedule pumps --now": keep_rollout,
                 "edgetrain up --detach --no-web --no-deploy": keep_rollout,
                 BAD: wait_for_return,

@@ -24,7 +24,7 @@ from edgetrain.federated.fleet.coverage import list_outside
 from edgetrain.federated.fleet.histograms import add_counts, list_differences, list_grids, select_subjects
 from edgetrain.federated.fleet.steps import extend_history, find_step_fault
 
-#: A number with this share of the reference in one bin, such as rain, may stand still for any time.
+#: A number with this share of the reference in one bin, such as rain, may stand still for any time, and then be high for days.
 RESTING_SHARE: Final = 0.8
 
 
@@ -54,9 +54,11 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
         for one in judged.histograms
         if one.steps is not None
     }
-    outside = list_outside(judged, reference, ended.baseline, watch.accepted)
+    known = reference.histograms if reference else ()
+    resting = {one.name for one in known if max(one.bins.values(), default=0) >= RESTING_SHARE * one.total}
+    outside = list_outside(judged, reference, ended.baseline, {*watch.accepted, *resting})
     drift = _judge_days([ended], reference)
-    if faults := _list_faults(outside, histories, reference):
+    if faults := _list_faults(outside, histories, resting):
         drift = drift.model_copy(
             update={"state": faults[0].kind, "faults": faults, "outside": next(iter(outside), None)}
         )
@@ -106,12 +108,10 @@ def _drop_silence(day: Counts) -> Counts:
 
 
 def _list_faults(
-    outside: Sequence[HistogramDifference], histories: Mapping[str, StepHistory], reference: Counts | None
+    outside: Sequence[HistogramDifference], histories: Mapping[str, StepHistory], resting: set[str]
 ) -> tuple[Fault, ...]:
     """Return one fault for each faulty column or summary. Those outside the training data come first."""
     faults = {one.name: Fault(kind="outside", name=one.name) for one in outside}
-    known = reference.histograms if reference else ()
-    resting = {one.name for one in known if max(one.bins.values(), default=0) >= RESTING_SHARE * one.total}
     for name, history in histories.items():
         fault = find_step_fault(name, history)
         if fault is not None and not (fault.kind == "stuck" and name in resting):

@@ -144,8 +144,10 @@ def test_a_fault_is_not_learned_and_so_is_found_again():
     assert describe_drift(days[-1]) == "may get another unit: pressure moves in steps of 0.1 times the usual size"
 
 
-def test_a_number_that_mostly_rests_in_training_is_never_stuck():
-    assert not any(one.is_faulty for one in judge_days(map(move, STEPS["stuck"][0]), count({0: 900, 3: 100})))
+def test_a_number_that_mostly_rests_in_training_may_stand_still_and_be_high():
+    assert not any(
+        one.is_faulty for one in judge_days([*map(move, STEPS["stuck"][0]), count({10: 500})], count({0: 900, 3: 100}))
+    )
 
 
 @pytest.mark.parametrize(("answer", "is_faulty"), [(NONE, False), ("dog", True)])

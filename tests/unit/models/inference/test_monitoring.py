@@ -136,8 +136,13 @@ def test_each_kind_of_column_is_counted_without_a_cells_text(load):
 
 def test_bins_agree_with_numpy_however_the_rows_are_divided(load):
     predictor, x = load(describe_table(HOUSES), make_houses()), make_houses(333)
-    whole, first, second = (predictor.predict(part, count=True).counts for part in (x, x[:1], x[1:]))
-    assert add_counts(first, second) == whole
+    _, whole, first, second = (predictor.predict(part, count=True).counts for part in (x[-1:], x, x[:1], x[1:]))
+    added, sizes = add_counts(first, second), {"histograms": {"__all__": {"steps": {"size"}}}}
+    assert added.model_dump(exclude=sizes) == whole.model_dump(exclude=sizes)
+    steps = np.abs(x[:, 0] - np.roll(x[:, 0], 1))
+    assert [one.histograms[1].steps.size for one in (added, whole)] == pytest.approx(
+        [np.exp(np.log(steps).mean())] * 2, rel=1e-3
+    )
     for one in whole.histograms[:2]:
         expected, _ = np.histogram(x[:, 0], [compute_edge(one, at) for at in range(-20, 21)])
         assert Counter(one.bins) == Counter(dict(enumerate(expected, -20)))

@@ -162,8 +162,7 @@ def test_after_an_accepted_change_the_new_input_is_the_usual_one(changed):
         accept_drift(changed.cloud.devices, "other", None)
     accept_drift(changed.cloud.devices, "objects", "b")
     assert [row.source for row in changed.store.read_watches("objects", 1) if row.watch.last_day] == ["id-a", "id-c"]
-    changed.put_reference()
-    days = [(0, 9, 0), (0, 9, 0), (0, FAR, 0), (9, 9, 0)]
+    days = [(0, 0, 0), (0, 9, 0), (0, FAR, 0), (9, 9, 0)]
     assert ["Alarming" in changed.play_day(*day) for day in days] == [False, False, True, True]
 
 
