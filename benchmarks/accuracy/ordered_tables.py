@@ -69,9 +69,22 @@ def read_bikes(folder: Path) -> OrderedTable:
     )
 
 
+def read_power(folder: Path) -> OrderedTable:
+    """Read a year of a city's weather and three zones' loads, every ten minutes. Every fourth week is for training."""
+    rows = pd.read_csv(folder / "Tetuan City power consumption.csv")
+    load = rows.pop(rows.columns[6])  # of the first zone
+    columns = list(rows.columns[1:])
+    rows[DEVICE] = "grid"
+    rows[PERIOD] = pd.factorize(rows[rows.columns[0]].str.split().str[0])[0]
+    rows[LABEL] = np.where(load > load.median(), "high", "low")
+    is_training = rows[PERIOD] // 7 % 4 == 0
+    return OrderedTable(rows[is_training], rows[~is_training], columns, ("Temperature",))
+
+
 TABLES: Final[dict[str, Callable[[Path], OrderedTable]]] = {
     "office": read_office,
     "air": read_air,
     "steel": read_steel,
     "bikes": read_bikes,
+    "power": read_power,
 }

@@ -66,10 +66,15 @@ class MemoryServices(Stores):
         self.objects = SortedTexts()
         self.started: list[str] = []
         self.requests = 0
+        self._by_service: dict[str, Any] = {}
         session: Any = boto3.Session("none", "none", region_name="us-east-1")
         for service in ("dynamodb", "s3", "stepfunctions"):
-            self._clients[service] = session.client(service, endpoint_url="http://127.0.0.1:9")
-            self._clients[service].meta.events.register("before-send", partial(self._send, service))
+            self._by_service[service] = session.client(service, endpoint_url="http://127.0.0.1:9")
+            self._by_service[service].meta.events.register("before-send", partial(self._send, service))
+
+    def client(self, service: str) -> Any:
+        """Return a service's client, whose requests never leave the process."""
+        return self._by_service[service]
 
     def _send(self, service: str, request: Any, **_: Any) -> AWSResponse:
         self.requests += 1

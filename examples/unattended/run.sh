@@ -11,10 +11,11 @@ edgetrain federate --task pumps.py --devices 4 --rounds 3
 edgetrain models rollout pumps 1
 until [ "$(edgetrain devices list | grep -c steady)" -ge 4 ]; do sleep 15; done
 touch new-sensors
-until [ "$(edgetrain devices list | grep -c unhealthy)" -ge 4 ]; do sleep 15; done
-edgetrain devices list
+until [ "$(edgetrain devices list | grep -c changed)" -ge 4 ]; do sleep 15; done
 edgetrain models show pumps
 for n in 1 2 3 4; do python pump.py $n true; done
+edgetrain evaluate pumps --devices 4
+edgetrain devices list
 edgetrain schedule pumps --every 7d --monthly-dollars 5 --devices 4 --rounds 3 --stages 25,100 --wait 20s
 edgetrain schedule pumps --now
 edgetrain down

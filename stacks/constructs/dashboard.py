@@ -145,7 +145,13 @@ def _build_drift_row(watched: MonitoredResources) -> list[cloudwatch.IWidget]:
     return _build_row(
         _build_graph("Drift, %", [api.by_task("WatchFleetDistance"), api.by_task("WatchFleetReferenceDistance")]),
         _build_graph("Worsening in evaluations, %", [watched.federation.by_task("EvaluateModelWorsening")]),
-        _build_graph("Needs attention", [api.get_state_metric("WatchFleetAlarming", statistic="Maximum")]),
+        _build_graph(
+            "Needs attention",
+            [
+                api.get_state_metric(name, statistic="Maximum")
+                for name in ("WatchFleetAlarming", "WatchFleetNewFindings")
+            ],
+        ),
     )
 
 

@@ -46,6 +46,7 @@ CHANGES: dict[str, dict[str, Any]] = {
     "AWS::KMS::Key": {"Description": "changed"},
     "AWS::Lambda::Function": {"Timeout": 7},
     "AWS::Lambda::LayerVersion": {"Description": "changed"},
+    "AWS::Lambda::EventInvokeConfig": {"MaximumRetryAttempts": 1},
     "AWS::Lambda::Permission": {"SourceAccount": "123456789012"},
     "AWS::Logs::LogGroup": {"RetentionInDays": 30},
     "AWS::S3::Bucket": {"Tags": [{"Key": "changed", "Value": "yes"}]},

@@ -611,7 +611,7 @@ export const DeviceModelEntry = record({
   reasons: orElse(listOf(anyText), []),
   problems: orElse(listOf(oneOf("disk_full", "disk_unwritable", "download_failed", "rollout_outdated", "rollout_invalid", "own_model")), []),
   refused: optional(RefusedInput),
-  drift: optional(oneOf("learning", "steady", "differs", "changed", "outside")),
+  drift: optional(oneOf("learning", "steady", "differs", "changed", "outside", "stuck", "rescaled")),
   drift_summary: optional(anyText),
   task: anyText,
   version: optional(number),
@@ -708,6 +708,7 @@ export const Attention = record({
   since: anyText,
   is_alarming: flag,
   summary: anyText,
+  causes: optional(listOf(anyText)),
 });
 export type Attention = Read<typeof Attention>;
 
@@ -768,7 +769,7 @@ export const MonitoringOverview = record({
 export type MonitoringOverview = Read<typeof MonitoringOverview>;
 
 export const HistogramDifference = record({
-  subject: oneOf("answer", "confidence", "column", "gaps", "input"),
+  subject: oneOf("answer", "confidence", "column", "gaps", "input", "previous"),
   name: anyText,
   distance: number,
   category: optional(anyText),
@@ -778,12 +779,20 @@ export const HistogramDifference = record({
 });
 export type HistogramDifference = Read<typeof HistogramDifference>;
 
+export const Fault = record({
+  kind: oneOf("outside", "stuck", "rescaled"),
+  name: anyText,
+  factor: optional(number),
+});
+export type Fault = Read<typeof Fault>;
+
 export const Drift = record({
-  state: oneOf("learning", "steady", "differs", "changed", "outside"),
+  state: oneOf("learning", "steady", "differs", "changed", "outside", "stuck", "rescaled"),
   answers: number,
   from_reference: optional(HistogramDifference),
   from_baseline: optional(HistogramDifference),
   outside: optional(HistogramDifference),
+  faults: optional(listOf(Fault)),
 });
 export type Drift = Read<typeof Drift>;
 
