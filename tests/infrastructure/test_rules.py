@@ -118,7 +118,7 @@ def test_nothing_has_a_physical_name(aws: Assembly, stack: str) -> None:
             names.remove("StageName")
         if "vendedlogs" in json.dumps(resource["Properties"].get("LogGroupName")):
             names.remove("LogGroupName")
-        if kind == "Permission":  # it refers to the function
+        if kind in ("Permission", "EventInvokeConfig"):  # it refers to the function
             names.remove("FunctionName")
         assert not names & set(resource["Properties"]), name
 
