@@ -78,6 +78,8 @@ TREE_SETTINGS: Final = {
     "l2": "regularisation: a higher value shrinks the leaves",
     "min_examples": "the fewest rows in a leaf; None chooses by the size of the table",
 }
+#: Devices and sites count by class only for a metric that needs it. A schedule then notices a lost class.
+CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the second gives results by class'
 KNOWN_COLUMNS: Final = "known_columns"
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
 #: How a linear layer on features of a fixed length is trained (ADR 52). `{examples}` is their noun.
@@ -140,7 +142,7 @@ from edgetrain.tables import {kinds}
 {column}{format_assignment("labels", [*map(quote_text, learned)], "()")}
 columns = Columns(
 {listed})
-{weights or format_rare_classes(survey)}{model}
+{weights or format_class_settings(survey)}{model}
 {format_known_columns([*survey.columns.names, *survey.unused])}'''
 
 
@@ -236,10 +238,10 @@ def has_rare_classes(survey: TableSurvey) -> bool:
     return bool(survey.counts) and max(survey.counts) >= DOMINANT_CLASS_SHARE * sum(survey.counts)
 
 
-def format_rare_classes(survey: TableSurvey) -> str:
-    """Return the lines that give each class the same total weight, if some are rare. A client may have none of their rows."""
+def format_class_settings(survey: TableSurvey) -> str:
+    """Return a classifier's metrics, and if some classes are rare, the lines that give each the same total weight."""
     if not has_rare_classes(survey):
-        return ""
+        return f"{CLASS_METRICS}\n" if survey.classes else ""
     weights = (sum(survey.counts) / len(survey.counts) / max(count, MIN_WEIGHTED_ROWS) for count in survey.counts)
     rounded = [float(f"{weight:.3g}") for weight in weights]
     remark = "# The fewer rows a class has, the more each counts, so that all classes weigh about the same."
@@ -288,6 +290,7 @@ from edgetrain.inputs import {kind}
 
 {format_origin(TaskOrigin(kind="public"))}
 {format_assignment("labels", [*map(quote_text, dataset.labels)], "()")}
+{CLASS_METRICS}
 input_kind = {kind}()
 client = ClientSettings(epochs=1, optimizer="sgd", learning_rate={rate})
 

@@ -12,6 +12,7 @@ from edgetrain.datasets.audio.source import FILES, count_samples
 from edgetrain.datasets.class_layout import find_layout
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.proposals import (
+    CLASS_METRICS,
     OF_CLIENTS,
     ONE_STEP_RATE,
     ONE_STEP_ROUNDS,
@@ -119,6 +120,7 @@ from edgetrain.inputs import Sound
 
 {format_origin(origin)}
 {format_assignment("labels", [*map(quote_text, labels)], "()")}
+{CLASS_METRICS}
 input_kind = Sound(
     window={settings.window:_},  # samples at 16 kHz, which is {settings.window / RATE:g} s
     hop={settings.hop:_},  # samples from one window of a long recording to the next

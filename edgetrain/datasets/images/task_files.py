@@ -7,6 +7,7 @@ from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.images.networks import SMALL_SIDE
 from edgetrain.datasets.images.survey import USUAL_PIXELS
 from edgetrain.datasets.proposals import (
+    CLASS_METRICS,
     OF_CLIENTS,
     ONE_STEP_RATE,
     ONE_STEP_ROUNDS,
@@ -32,6 +33,7 @@ from edgetrain.inputs import Images
 
 {format_origin(origin)}
 {format_assignment("labels", [*map(quote_text, labels)], "()")}
+{CLASS_METRICS}
 input_kind = Images()
 model_name = "{SMALL}"
 client = ClientSettings(epochs=5, optimizer="adam", learning_rate=0.001)
@@ -76,6 +78,7 @@ from edgetrain.inputs import Images
 
 {format_origin(origin)}
 {format_assignment("labels", [*map(quote_text, labels)], "()")}
+{CLASS_METRICS}
 input_kind = Images()
 model_name = "{backbone}"
 program_batch = 4  # the backbone is fastest on few images at once

@@ -18,8 +18,8 @@ from edgetrain.datasets.proposals import (
     OF_CLIENTS,
     explain_settings,
     format_assignment,
+    format_class_settings,
     format_origin,
-    format_rare_classes,
     format_value,
     quote_text,
 )
@@ -214,7 +214,7 @@ input_kind = Windows(
 # The rough scale of each channel.
 {format_assignment("means", [repr(one.mean) for one in channels], "[]")}
 {format_assignment("deviations", [repr(one.deviation) for one in channels], "[]")}
-{format_rare_classes(survey)}
+{format_class_settings(survey)}
 model_name = "{model}"
 {training}
 

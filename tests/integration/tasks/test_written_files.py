@@ -111,6 +111,11 @@ def test_generated_tasks_name_only_the_declared_api(task_files):
     assert len(list_private_names("from edgetrain.tasks.sound import MuteSilence\nedgetrain.inputs.base")) == 2
 
 
+def test_generated_classifiers_count_by_class(task_files):
+    others = {file.stem for file in task_files if "balanced_accuracy" not in get_task(str(file)).metrics}
+    assert others == {"tables_numbers", "short", "full"}, "a regression, and the two templates"
+
+
 def test_the_model_of_every_generated_and_built_in_task_loads_without_edgetrain(task_files, tmp_path):
     from edgetrain.tasks.export.half_exports import save_keras_model
     from edgetrain.tasks.export.inlining import inline_our_layers

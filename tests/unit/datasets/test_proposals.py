@@ -288,7 +288,7 @@ def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(
     defined: dict = {}
     exec(source, defined)  # noqa: S102
     if weights is None:
-        assert defined.keys().isdisjoint({"class_weight", "metrics"})
+        assert ("class_weight" in defined, defined["metrics"]) == (False, ("accuracy", "balanced_accuracy"))
         return
     assert [*defined["class_weight"].values()] == [*weights.values()]
     assert [*defined["class_weight"]] == [*defined["labels"]]
