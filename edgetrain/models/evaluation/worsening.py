@@ -14,14 +14,25 @@ ERROR_MARGIN: Final = 0.15
 PLACES: Final = {"sites": "at sites", "devices": "on devices"}
 
 
+def estimate_chance(examples: int, deviation: float = 0) -> float:
+    """Return how far chance may move a result on this many examples, with noise of this standard deviation."""
+    return 1 / math.sqrt(max(examples, 1)) + 2 * deviation
+
+
+def compute_margin(metric: str, examples: int, deviation: float = 0) -> float:
+    """Return the margin for `is_worse` beyond which a result is clearly worse."""
+    facts = metric_of(metric)
+    margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
+    return margin + estimate_chance(examples, deviation)
+
+
 def judge_worsening(
     evaluation: Evaluation, metric: str, expected: float | None, expected_deviation: float = 0
 ) -> tuple[bool, str]:
     """Return whether a result is alarming, and a sentence about it. The margin allows for few examples, and for noise in both values."""
     value, facts, constant = evaluation.metrics[metric], metric_of(metric), evaluation.baseline.get(metric)
-    margin = ERROR_MARGIN if facts.is_error and not facts.is_share else SCORE_MARGIN
-    margin += 1 / math.sqrt(max(evaluation.examples, 1))
-    margin += 2 * math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
+    deviation = math.hypot(evaluation.metrics_deviation or 0, expected_deviation)
+    margin = compute_margin(metric, evaluation.examples, deviation)
     place = PLACES.get(evaluation.tested_by, "in the cloud")
     said = f"The {name_metric(metric)} is {format_metric(metric, value)} on {evaluation.examples:,} examples {place}"
     if expected is not None and is_worse(metric, value, expected, margin):

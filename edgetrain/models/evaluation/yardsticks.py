@@ -1,0 +1,97 @@
+"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 88)."""
+
+from collections.abc import Mapping
+from math import sqrt
+from typing import Final
+
+from edgetrain.contracts import DataIndex
+from edgetrain.contracts.assessment import Assessment, ClassCounts
+from edgetrain.contracts.metrics import BASELINES, main_metric, metric_of
+from edgetrain.contracts.quality import BoxCounts
+from edgetrain.contracts.results import ModelResults
+from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
+from edgetrain.models.evaluation.comparison import is_worse
+from edgetrain.models.evaluation.worsening import estimate_chance
+
+#: The most classes of a yardstick that is stored or sent.
+MAX_CLASSES: Final = 100
+#: A class is expected of all later versions once this many of its examples were found. Fewer may be luck.
+MIN_LASTING_FINDS: Final = 10
+
+
+def make_yardstick(metrics: Mapping[str, float], results: ModelResults | None, training: TrainingData) -> Yardstick:
+    """Return the yardstick of one version."""
+    own = {name: value for name, value in metrics.items() if name not in BASELINES}
+    if results is None:
+        return Yardstick(metrics=own, training=training)
+    examples = results.examples if isinstance(results, Assessment) else results.test.pictures
+    return Yardstick(metrics=own, test_examples=examples, classes=count_finds(results.classes), training=training)
+
+
+def count_finds(classes: Mapping[str, ClassCounts | BoxCounts]) -> dict[str, FoundExamples]:
+    """Return what a classifier or a detector has found of each class that has test examples."""
+    found = {}
+    for name, counts in classes.items():
+        examples = counts.examples if isinstance(counts, ClassCounts) else counts.objects
+        if examples:
+            found[name] = FoundExamples(examples=examples, right=counts.right)
+    return found
+
+
+def count_imported(index: DataIndex) -> TrainingData:
+    """Return the clients, the training examples and the classes of an import."""
+    examples = sum(client.num_examples for client in index.clients) if index.is_counted else 0
+    labels = index.encoding.labels if index.encoding else ()
+    classes = tuple(name for name, count in zip(labels, index.examples_per_label, strict=False) if count)
+    return TrainingData(clients=len(index.clients), min_examples=examples, max_examples=examples, classes=classes)
+
+
+def shorten(yardstick: Yardstick) -> Yardstick:
+    """Return a yardstick with at most `MAX_CLASSES` classes, those that were found most often."""
+    commonest = sorted(yardstick.classes.items(), key=lambda entry: -entry[1].right)[:MAX_CLASSES]
+    training = yardstick.training.model_copy(update={"classes": yardstick.training.classes[:MAX_CLASSES]})
+    return yardstick.model_copy(update={"classes": dict(commonest), "training": training})
+
+
+def find_shared_metric(new: Yardstick, old: Yardstick) -> str | None:
+    """Return the metric by which two yardsticks are compared, if they have one in common."""
+    shared = [name for name in new.metrics if name in old.metrics]
+    return main_metric(shared) if shared else None
+
+
+def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:
+    """Return what later versions have to reach once a schedule has promoted `new`.
+
+    It never falls, so small losses cannot add up. It rises only by what chance does not explain, so a lucky result refuses no successor.
+    """
+    old = terms.earlier or terms.live
+    if old is None:
+        return shorten(new)
+    best = _discount_chance(new)
+    if (metric := find_shared_metric(new, old)) is not None:
+        # Each is later allowed the chance of its own test set.
+        new_floor, old_floor = (_discount_chance(one).metrics[metric] for one in (best, old))
+        if is_worse(metric, new_floor, old_floor):
+            best = old
+    classes = dict(old.classes)
+    for name, found in new.classes.items():
+        if found.right >= MIN_LASTING_FINDS:
+            classes[name] = max(classes.get(name, found), found, key=_compute_sure_recall)
+    examples = max(old.training.min_examples, new.training.min_examples)
+    clients = max(old.training.clients, new.training.clients)
+    training = TrainingData(clients=clients, min_examples=examples, max_examples=examples)
+    return shorten(best.model_copy(update={"classes": classes, "training": training}))
+
+
+def _discount_chance(yardstick: Yardstick) -> Yardstick:
+    """Return a yardstick whose metrics are worse by as much as chance may have improved them, if that is known."""
+    chance = estimate_chance(yardstick.test_examples, yardstick.deviation) if yardstick.test_examples else 0
+    metrics = {
+        name: value + chance * abs(value) if metric_of(name).is_error else value - chance
+        for name, value in yardstick.metrics.items()
+    }
+    return yardstick.model_copy(update={"metrics": metrics})
+
+
+def _compute_sure_recall(found: FoundExamples) -> float:
+    return found.recall - 1 / sqrt(found.examples)

@@ -1,0 +1,89 @@
+"""The reasons for which a schedule leaves a version to a person."""
+
+import numpy as np
+import pytest
+
+from edgetrain.contracts.verdicts import Verdict
+from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
+from edgetrain.models.evaluation.comparison import Decision
+from edgetrain.models.evaluation.trust import Candidate, decide_release
+from edgetrain.models.evaluation.yardsticks import raise_yardstick
+
+WON = Decision(is_good_enough=True, why="no worse")
+
+
+def make(metrics=None, leaks=(40, 36), clients=4, examples=1000, trained=(), deviation=0):
+    classes = {"ok": {"examples": 300, "right": 290}}
+    if leaks:
+        classes["leak"] = dict(zip(("examples", "right"), leaks, strict=True))
+    training = {"clients": clients, "min_examples": examples, "max_examples": examples, "classes": trained}
+    metrics = metrics or {"accuracy": 0.9, "rmse": 10}
+    return Yardstick(metrics=metrics, test_examples=400, deviation=deviation, classes=classes, training=training)
+
+
+def count_promoted(first, *later):
+    """Return how many versions are promoted before the first that is not."""
+    terms = ReleaseTerms(live_version=1, live=first)
+    for count, new in enumerate(later):
+        if not decide_release(Candidate(new, WON), terms).is_good_enough:
+            return count
+        terms = ReleaseTerms(live_version=1, live=new, earlier=raise_yardstick(terms, new))
+    return len(later)
+
+
+@pytest.mark.parametrize(
+    ("passing", "failing", "words"),
+    [
+        ({"metrics": {"accuracy": 0.8}}, {"metrics": {"accuracy": 0.79}}, "than the 90.0 % that version 1 had"),
+        ({"metrics": {"accuracy": 0.7}, "deviation": 0.05}, {"metrics": {"accuracy": 0.7}}, "clearly worse"),
+        ({"metrics": {"rmse": 12}}, {"metrics": {"rmse": 12.1}}, "clearly worse"),
+        ({"leaks": (2, 1)}, {"leaks": None}, "lost the class"),
+        ({"leaks": (40, 18)}, {"leaks": (40, 17)}, "lost the class"),
+        ({"trained": ()}, {"trained": ("ok",)}, "lost the class"),
+        ({"clients": 3}, {"clients": 2}, "4 clients, and this one from only 2"),
+        ({"examples": 750}, {"examples": 749}, "1,000 examples, and this one from only 749"),
+    ],
+)
+def test_each_reason_has_its_threshold(passing, failing, words):
+    terms = ReleaseTerms(live_version=1, live=make(trained=("ok", "leak")))
+    assert decide_release(Candidate(make(**passing), WON), terms) == WON
+    held = decide_release(Candidate(make(**failing), WON), terms)
+    assert (held.is_good_enough, held.needs_person) == (False, True)
+    assert words in held.why
+
+
+@pytest.mark.parametrize(("accepted", "is_held"), [(None, True), (("ok", "leak"), True), (("ok",), False)])
+def test_a_class_that_only_the_live_version_finds_is_lost_unless_a_person_removed_it(accepted, is_held):
+    new = Candidate(
+        make(), WON, finds=make(leaks=(40, 0)).classes, live_finds=make().classes, accepted_classes=accepted
+    )
+    assert decide_release(new, ReleaseTerms(live_version=1)).needs_person == is_held
+
+
+@pytest.mark.parametrize("is_poor", [False, True])
+def test_a_poor_first_version_needs_a_person(is_poor):
+    new = Candidate(make(), WON, Verdict(is_poor=is_poor, summary=""))
+    assert decide_release(new, ReleaseTerms()).needs_person == is_poor
+
+
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        ("metrics", [{"accuracy": value} for value in (0.9, 0.84, 0.78)]),
+        ("metrics", [{"rmse": value} for value in (10, 11.5, 13)]),
+        ("leaks", [(100, 90), (100, 60), (100, 40)]),
+        ("clients", [10, 8, 7]),
+        ("examples", [1000, 800, 700]),
+    ],
+)
+def test_small_losses_do_not_add_up(name, values):
+    versions = [make(**{name: value}) for value in values]
+    assert count_promoted(*versions) == count_promoted(*versions[1:]) == 1
+
+
+def test_luck_does_not_raise_the_yardstick_beyond_equally_good_versions():
+    terms = ReleaseTerms(earlier=make({"accuracy": 0.8}))
+    for right in np.random.default_rng(1).binomial(400, 0.8, 500):
+        new = make({"accuracy": right / 400})
+        assert decide_release(Candidate(new, WON), terms) == WON
+        terms = ReleaseTerms(earlier=raise_yardstick(terms, new))
