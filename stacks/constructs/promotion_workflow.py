@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Final
 
 from aws_cdk import Duration, Stack
-from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
@@ -15,18 +14,12 @@ from edgetrain import limits
 from edgetrain.common.grants import Access, Objects
 from edgetrain.common.key_patterns import MANIFESTS, ONNX_SPECS, SERVED
 from edgetrain.contracts import VersionPromotion
-from edgetrain.deployment.constructs.access import (
-    NO_RESOURCE_REASON,
-    STATE_MACHINE_TRACES_AND_LOGS,
-    allow_without_resource,
-)
-from edgetrain.deployment.constructs.delivered_logs import create_vended_log_group
 from edgetrain.deployment.constructs.invocation import create_invoke_state
 from edgetrain.deployment.constructs.layers import Layers
-from edgetrain.deployment.constructs.nag import acknowledge_resources
 from edgetrain.deployment.constructs.state_functions import StateSpec, create_state_functions
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
+from stacks.constructs.single_step import create_single_step_machine
 from stacks.inference import Inference
 
 STATE: Final = "ServeVersion"
@@ -60,25 +53,11 @@ class PromotionWorkflow(Construct):
         serve = create_invoke_state(
             self, STATE, function, {field: f"$.{field}" for field in VersionPromotion.model_fields}
         )
-        statements = [
-            iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[function.function.function_arn]),
-            allow_without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
-        ]
-        role = iam.Role(
+        self.state_machine = create_single_step_machine(
             self,
-            "Role",
-            assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
-            inline_policies={"Grants": iam.PolicyDocument(statements=statements)},
-        )
-        acknowledge_resources(role, ["*"], NO_RESOURCE_REASON)
-        log_group = create_vended_log_group(self, "Logs", service="states", key=storage.key)
-        self.state_machine = sfn.StateMachine(
-            self,
-            "Machine",
+            function,
+            serve.next(sfn.Succeed(self, "VersionPromoted")),
             comment="Edgetrain: the API starts this state machine to let an endpoint serve a version. Do not start it yourself.",
-            definition_body=sfn.DefinitionBody.from_chainable(serve.next(sfn.Succeed(self, "VersionPromoted"))),
-            role=role.without_policy_updates(),
             timeout=Duration.seconds(3 * limits.PROMOTION_SECONDS),
-            tracing_enabled=True,
-            logs=sfn.LogOptions(destination=log_group, level=sfn.LogLevel.ALL, include_execution_data=False),
+            storage=storage,
         )
