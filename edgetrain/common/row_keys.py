@@ -123,6 +123,8 @@ DYNAMO_DUE_JUDGEMENTS: Final = "DUE-JUDGEMENTS"
 DYNAMO_ATTENTION: Final = "ATTENTION"
 DYNAMO_SCHEDULES: Final = "SCHEDULES"
 DYNAMO_APPOINTMENTS: Final = "APPOINTMENTS"
+#: What the attempts of each task's schedules have spent; the sort key is the task.
+DYNAMO_ATTEMPT_TOTALS: Final = "ATTEMPT-TOTALS"
 
 
 def dynamo_task_entry(task: str, *names: str | int) -> str:

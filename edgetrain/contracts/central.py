@@ -13,6 +13,7 @@ from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.training_settings import CentralOptimizer, TrainingDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.contracts.versions import GoldenTest
+from edgetrain.contracts.yardsticks import ReleaseTerms
 
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of CreateTrainingJob).
 JOB_METRICS: Final = {
@@ -124,6 +125,7 @@ class TrainingInput(Contract):
     accept_interface_change: bool | None = optional(
         "Whether the result may go live with another interface. Default: unless it would refuse input that the live version answers."
     )
+    release_terms: ReleaseTerms | None = optional("Set by a schedule: what else the result needs to go live.")
     training_id: Identifier | None = None
 
 

@@ -159,6 +159,8 @@ class Rollout(Contract):
     ordinal: int | None = optional()
     stages: Stages | None = optional()
     halt_reason: str | None = optional()
+    #: If it is a rollback: the version that the devices have left.
+    rolled_back: Version | None = optional()
 
     @property
     def number(self) -> int:
@@ -190,6 +192,11 @@ class Rollout(Contract):
     def settled_version(self) -> int | None:
         """Return its version if that has reached all devices and passed all stages, otherwise the previous one."""
         return self.ordered.version if self.is_settled else self.ordered.previous
+
+    @property
+    def rejected_version(self) -> int | None:
+        """Return the version that a halt or a rollback has taken from the devices."""
+        return self.ordered.version if self.state == "HALTED" else self.rolled_back
 
     def has_order(self, sequence: int) -> bool:
         """Return whether an order belongs to this roll-out."""
@@ -294,6 +301,9 @@ class RolloutDocument(Document):
     halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
     stages: Stages | None = optional("Set if it advances by itself.")
     halt_reason: str | None = optional("Why it has halted.")
+    still_served: str | None = optional(
+        "After a rollback, and in commands after a halt: set if the API serves the rejected version, with the remedy."
+    )
     notice: str | None = optional("For a model from sites or from a private run: what the devices' owners get.")
     warning: str | None = optional(
         "In the answer to a roll-out or a rollback: set if the version is poor, or a roll-out replaces a better one or another interface."
@@ -301,7 +311,7 @@ class RolloutDocument(Document):
     comparison: Comparison | None = optional("In the answer to a roll-out: with the version that it replaces.")
 
     @classmethod
-    def of(cls, rollout: Rollout) -> Self:
+    def of(cls, rollout: Rollout, still_served: str | None = None) -> Self:
         """Describe the state table's row."""
         order = rollout.ordered
         return cls(
@@ -315,4 +325,5 @@ class RolloutDocument(Document):
             halts_at=rollout.halts_at,
             stages=rollout.stages,
             halt_reason=rollout.halt_reason,
+            still_served=still_served,
         )

@@ -7,13 +7,26 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.assessment import TestedBy
-from edgetrain.contracts.base import Contract, Document, Identifier
+from edgetrain.contracts.base import Contract, Document, Identifier, optional
 from edgetrain.contracts.devices import StagePlan
+from edgetrain.contracts.versions import ServedPointer
+from edgetrain.contracts.yardsticks import Yardstick
 
 #: A task has at most one schedule of each name. `deployed` is that of the setting `-c retrain`.
 ScheduleName = Literal["retrain", "evaluate", "deployed"]
 Phase = Literal["training", "comparing", "promoting", "rolling_out", "ended"]
-Outcome = Literal["promoted", "worse", "needs_person", "measured", "nothing_new", "budget_spent", "skipped", "failed"]
+Outcome = Literal[
+    "promoted",
+    "worse",
+    "needs_person",
+    "measured",
+    "nothing_new",
+    "budget_spent",
+    "skipped",
+    "failed",
+    "in_stages",
+    "withdrawn",
+]
 
 
 def format_time(moment: datetime) -> str:
@@ -43,6 +56,12 @@ class Attempt(Contract):
     outcome: Outcome | None = None
     why: str = ""
     ended_at: str | None = None
+    promoted_at: str | None = optional("When the schedule itself made its version live.")
+    yardstick: Yardstick | None = optional("Until its version is live: what later versions will have to reach.")
+
+    def has_written(self, pointer: ServedPointer | None) -> bool:
+        """Return whether a pointer to the live version is that of this attempt's own promotion."""
+        return pointer is not None and (pointer.version, pointer.promoted_at) == (self.version, self.promoted_at)
 
     def replace(self, **fields: Any) -> Self:
         """Return a copy with other values in these fields."""
@@ -76,8 +95,20 @@ class TaskSchedule(Contract):
         default=None, description="A further due time, from `--now` or the rule of `-c retrain`."
     )
     is_removed: bool = Field(default=False, description="It is deleted once its current attempt is charged.")
-    is_paused: bool = Field(default=False, description="After a restore, until it is set or run again.")
+    is_paused: bool = Field(
+        default=False, description="After a restore, a halt or a rollback, until it is set or run again."
+    )
+    paused_at: str | None = optional()
+    pause_reason: str | None = optional("The halt or the rollback, in words. A restore sets none.")
+    paused_by_rollout: int | None = optional("The `sequence` of the last halt or rollback that has paused it.")
     problem: Attempt | None = Field(default=None, description="The ended attempt that still needs attention.")
+    problem_since: str | None = optional("Since when attempts have had the outcome of `problem`.")
+    release: Attempt | None = optional("The ended attempt whose version is in stages, live, or being withdrawn.")
+    yardsticks: dict[str, Yardstick] = Field(
+        default_factory=dict,
+        exclude_if=lambda kept: not kept,
+        description="By version, for the last two that it has promoted: what a successor has to reach.",
+    )
     #: In this row, so that one conditional write claims a due time.
     current: Attempt | None = None
 
@@ -88,10 +119,27 @@ class TaskSchedule(Contract):
 
     @property
     def next_architecture(self) -> Literal["federated", "central"]:
-        """Return whose function takes its next step. Only that of federated runs starts roll-outs."""
+        """Return whose function takes its next step. Only that of federated runs starts roll-outs and promotions."""
         if self.current is None:
             return self.architecture
-        return "federated" if self.current.phase == "rolling_out" and self.rollout else self.current.architecture
+        if self.current.phase == "promoting" or (self.current.phase == "rolling_out" and self.rollout):
+            return "federated"
+        return self.current.architecture
+
+    @property
+    def is_restored(self) -> bool:
+        """Return whether a restore has paused it, so that it takes no step at all."""
+        return self.is_paused and self.pause_reason is None
+
+    def explain_pause(self) -> str:
+        """Return why it is paused and how to resume it, worded to follow "It is"."""
+        choice = " --rounds 0" if self.purpose == "evaluate" else ""
+        resume = f"run `edgetrain schedule {self.task}{choice} --now`"
+        if self.name != "deployed":
+            resume = f"set it again, or {resume}"
+        if self.pause_reason is None:
+            return f"paused after a restore: follow docs/runbook.md#after-a-restore, and then {resume}."
+        return f"paused, because {self.pause_reason} To resume the schedule when the cause is gone, {resume}."
 
     @property
     def has_devices(self) -> bool:

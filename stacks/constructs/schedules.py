@@ -1,15 +1,17 @@
-"""The two functions RunSchedules, and their grants (ADR 88). Neither reads an example, or writes a version's files."""
+"""The two functions RunSchedules, and their grants (ADR 88). Neither reads an example's input, or writes a version's files."""
 
 import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from aws_cdk import ArnFormat, CfnOutput, Stack
+from aws_cdk import ArnFormat, CfnOutput, Duration, Stack
 from aws_cdk import aws_events as events
 from aws_cdk import aws_events_targets as targets
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_stepfunctions as sfn
+from aws_cdk import aws_stepfunctions_tasks as tasks
+from constructs import Construct
 
 from edgetrain import keys
 from edgetrain.common import key_patterns as patterns
@@ -22,16 +24,21 @@ from edgetrain.deployment.constructs.ticks import create_tick
 from edgetrain.deployment.targets import Target
 from edgetrain.server.api.routes.base import DATA, MACHINE, MODELS, RUNS, STATE_TABLE
 from stacks.central_settings import CentralSettings
+from stacks.constructs.single_step import create_single_step_machine
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
 
 NAME: Final = "RunSchedules"
+#: With pauses that double from a minute, a time of `-c retrain` is delivered for about eight hours.
+DELIVERY_RETRIES: Final = 9
 ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
+    runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)),
     models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS)),
     state_table=(
         Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
-        Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
+        Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
+        Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
         Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
         Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
     ),
@@ -51,7 +58,7 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
         grants = [iam.PolicyStatement(actions=[action], resources=[routes.publisher.key_arn]) for action in actions]
     access = replace(
         COMMON,
-        runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)),
+        runs=Objects(reads=(*COMMON.runs.reads, patterns.QUALITY)),
         models=replace(
             signing.models, reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS, *signing.models.reads)
         ),
@@ -108,7 +115,7 @@ def create_central_schedules(
         NAME,
         access=replace(
             COMMON,
-            runs=Objects(reads=tuple(keys.training_file("*", name) for name in records)),
+            runs=Objects(reads=(*COMMON.runs.reads, *(keys.training_file("*", name) for name in records))),
             executions=_allow_executions(machine.state_machine_arn, executions),
             describes_jobs=True,
         ),
@@ -126,9 +133,20 @@ def create_central_schedules(
     CfnOutput(stack, "InstanceTypeOutput", value=settings.instance_type).override_logical_id("TrainingInstanceType")
     if settings.retrain is not None:
         event = events.RuleTargetInput.from_object({"time": events.EventField.time})
-        call = targets.LambdaFunction(tick.function, event=event)
+        call = targets.SfnStateMachine(_create_delivery(stack, tick, storage), input=event)
         events.Rule(stack, "Retrain", schedule=events.Schedule.expression(settings.retrain), targets=[call])
     return tick
+
+
+def _create_delivery(stack: Stack, tick: LeastPrivilegeFunction, storage: Storage) -> sfn.StateMachine:
+    """Create the state machine that delivers a time of `-c retrain`. That comes only once, and Lambda does not retry ticks."""
+    scope = Construct(stack, "RetrainDelivery")
+    deliver = tasks.LambdaInvoke(scope, "DeliverTime", lambda_function=tick.function, retry_on_service_exceptions=False)
+    deliver.add_retry(
+        errors=[sfn.Errors.ALL], interval=Duration.minutes(1), backoff_rate=2, max_attempts=DELIVERY_RETRIES
+    )
+    comment = "Edgetrain: tells RunSchedules that the setting retrain is due."
+    return create_single_step_machine(scope, tick, deliver, comment=comment, timeout=Duration.days(1), storage=storage)
 
 
 def _allow_executions(machine: str, executions: str) -> tuple[tuple[ExecutionAction, str], ...]:

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,7 +12,6 @@ from edgetrain import keys
 from edgetrain.contracts.devices import Rollout, StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, Histogram, ReceivedCounts
 from edgetrain.contracts.metrics import CONSTANT_AP50
-from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.models.registry import find_model
@@ -26,6 +24,7 @@ from tests.helpers.browser.runs_page import figure
 from tests.helpers.browser.site import SCREENS, Open, Site
 from tests.helpers.browser.views import Looking
 from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.fakes.schedules import store_schedule
 
 
 def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
@@ -115,19 +114,8 @@ def rows(site: Site, player: Player) -> TableRows:
 
 @pytest.fixture
 def _schedule(rows: TableRows, two_versions: str) -> Iterator[None]:
-    """Store a schedule that is due next week, with two attempts that have ended."""
-    store, now = ScheduleStore(rows), datetime.now(UTC)
-    common, at = {"task": two_versions, "architecture": "central", "input": {}}, now.isoformat()
-    weekly = {"every_seconds": 7 * 86_400, "next_at": (now + timedelta(7)).isoformat(), "set_at": at}
-    schedule = TaskSchedule(**common, **weekly, purpose="retrain", monthly_dollars=5)
-    ended = partial(Attempt, **common, phase="ended", due_at=at, ended_at=at)
-    store.add_attempt(
-        schedule, ended(id="a", outcome="worse", version=2, dollars=4.9, why="its AP50 is 0.1, below 0.4"), now
-    )
-    store.add_attempt(schedule, ended(id="b", outcome="budget_spent", why="0.10 dollars are left for this month"), now)
-    store.change(two_versions, schedule.name, lambda _: schedule)
-    yield
-    store.delete(schedule)
+    with store_schedule(ScheduleStore(rows), two_versions):
+        yield
 
 
 @pytest.mark.slow

@@ -101,17 +101,32 @@ def test_who_writes_the_report_may_do_no_more(aws: Assembly) -> None:
 
 def test_the_function_of_schedules_starts_trainings_and_writes_only_its_own_rows(aws: Assembly) -> None:
     found = grants(aws.resources(CENTRAL, "AWS::IAM::Role")["RunSchedulesFunctionRole"])
-    reading = ("s3:GetObject", "s3:ListBucket", "dynamodb:GetItem", "dynamodb:Query", "logs:")
+    reading = ("s3:GetObject", "s3:ListBucket", "dynamodb:GetItem", "dynamodb:BatchGetItem", "dynamodb:Query", "logs:")
     changing = {line.split()[-1] for line in found if not line.startswith(reading) and ":Describe" not in line}
-    assert changing == {"SCHEDULES", "ATTEMPTS#*", "APPOINTMENTS", "ATTENTION", "${TrainingCentralTraining}"}
+    assert changing == {
+        "SCHEDULES",
+        "ATTEMPTS#*",
+        "ATTEMPT-TOTALS",
+        "APPOINTMENTS",
+        "ATTENTION",
+        "${TrainingCentralTraining}",
+    }
     assert all(line.endswith(".json") for line in found if line.startswith("s3:"))
 
 
-def test_the_setting_retrain_calls_that_function_with_its_time(aws: Assembly, settled: Assembly) -> None:
+def test_the_setting_retrain_calls_that_function_with_its_time_until_that_succeeds(
+    aws: Assembly, settled: Assembly
+) -> None:
     assert "Retrain" not in aws.resources(CENTRAL, "AWS::Events::Rule")
     rule = settled.resources(CENTRAL, "AWS::Events::Rule")["Retrain"]["Properties"]
     (target,) = rule["Targets"]
-    assert (rule["ScheduleExpression"], text(target["Arn"])) == ("rate(7 days)", "${RunSchedulesFunction.Arn}")
+    assert (rule["ScheduleExpression"], text(target["Arn"])) == ("rate(7 days)", "${RetrainDeliveryMachine}")
+    machine = settled.resources(CENTRAL, "AWS::StepFunctions::StateMachine")["RetrainDeliveryMachine"]["Properties"]
+    (state,) = json.loads(text(machine["DefinitionString"]))["States"].values()
+    assert state["Parameters"] == {"FunctionName": "${RunSchedulesFunction.Arn}", "Payload.$": "$"}
+    assert state["Retry"] == [
+        {"ErrorEquals": ["States.ALL"], "IntervalSeconds": 60, "MaxAttempts": 9, "BackoffRate": 2}
+    ]
     assert target["InputTransformer"] == {"InputPathsMap": {"time": "$.time"}, "InputTemplate": '{"time":<time>}'}
     for assembly, given in ((aws, None), (settled, {"task": "detection", "min_feedback": 50})):
         function = assembly.resources(CENTRAL, FUNCTION)["RunSchedulesFunction"]["Properties"]

@@ -341,7 +341,7 @@ GRANTS = {
         *reads("Models", "models/*"),
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         *rows("GetItem PutItem", "ROLLOUTS"),
-        *rows("Query", "DEVICES"),
+        *rows("Query", "DEVICES", "SCHEDULES"),
         *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
     },
     "ListFleet": {
@@ -355,7 +355,9 @@ GRANTS = {
     | ENDS_SITE_WORK
     | rows("GetItem PutItem", "DEVICES", "SITES", "CHECK-INS#*", "NEWEST-CODES"),
     "GetMonitoring": reads("Models", MANIFEST)
-    | rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ATTEMPTS#*"),
+    | rows("Query", "ATTENTION", "DRIFT#*#*", "EVALUATIONS#*#*", "SCHEDULES", "ATTEMPTS#*")
+    | rows("GetItem", "ATTEMPT-TOTALS")
+    | rows("BatchGetItem", "ATTEMPTS#*"),
     # Only it reads counts. It may advance or halt a roll-out, but cannot sign one.
     "WatchFleet": {
         *reads("Models", MANIFEST, SERVED, "models/*/reference.json"),
@@ -370,11 +372,12 @@ GRANTS = {
     # It reads no example, and cannot write the permission to roll out.
     "RunSchedules": {
         *reads("Data", *INDEX),
-        *reads("Runs", RUN, *ROUND[-2:]),
+        *reads("Runs", RUN, *ROUND[-2:], "runs/*/rounds/*/quality.json"),
         *reads("Models", "models/*", "programs/*/current.json", "programs/*/task.json", "schedules/*/rollout.json"),
         "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
         *rows("GetItem PutItem Query DeleteItem", "SCHEDULES"),
-        *rows("PutItem Query", "ATTEMPTS#*"),
+        *rows("GetItem BatchGetItem PutItem Query", "ATTEMPTS#*"),
+        *rows("GetItem PutItem", "ATTEMPT-TOTALS"),
         *rows("PutItem DeleteItem", "APPOINTMENTS", "ATTENTION"),
         *rows("GetItem PutItem", "ROLLOUTS"),
         *rows("GetItem", "RUNS", "SITES"),

@@ -80,9 +80,11 @@ def rollout(
 
 
 def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> None:
-    """Change what devices run: return all of them to the version before the last roll-out. The endpoint keeps its version.
+    """Change what devices run: return all of them to the version before the last roll-out.
 
-    This undoes `edgetrain models rollout`. To undo a promotion, use `edgetrain models promote TASK --version N` with the earlier version.
+    This undoes `edgetrain models rollout`. A schedule pauses, and undoes its own promotion of that version.
+
+    The endpoint keeps its version if you have promoted that: use `edgetrain models promote TASK --version N` with the earlier version.
     """
     _tell(deployment.models.rollback(task), as_json=as_json)
 

@@ -8,6 +8,7 @@ from edgetrain.cli import console
 from edgetrain.cli.confirming import InterfaceOption
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, read_input, with_run_options
+from edgetrain.common.text.printable import printable
 from edgetrain.errors import RunFailed, UsageError
 from edgetrain.server.validation.run_options import RUN_TOPICS, name_option
 
@@ -48,13 +49,13 @@ def schedule(
     monthly_dollars: Annotated[float | None, _option("The most that attempts may cost in a calendar month.")] = None,
     total_epsilon: Annotated[float | None, _option("The most that private attempts may ever spend together.")] = None,
     stages: Annotated[
-        str | None, _option("Roll promoted versions out in these stages.", metavar="10,50,100", default="no roll-out")
+        str | None, _option("Promote after a roll-out in these stages.", metavar="10,50,100", default="no roll-out")
     ] = None,
     wait: Annotated[str | None, _option("The shortest time of each stage.", metavar="DURATION", default="1d")] = None,
     without_counts: Annotated[bool, _option("Do not compare answers in stages.", "--without-counts")] = False,
     central: Annotated[bool, _option("Train centrally; --input then has a training's input.", "--central")] = False,
     min_feedback: Annotated[int | None, _option("With --central: train if this many accepted images are new.")] = None,
-    now: Annotated[bool, _option("Make an attempt now, and wait for its outcome.", "--now")] = False,
+    now: Annotated[bool, _option("Make an attempt now, also if paused, and wait for its outcome.", "--now")] = False,
     remove: Annotated[bool, _option("Remove the schedule, and stop its run.", "--remove")] = False,
     run_options: dict[str, Any],
     input_file: InputFile = None,
@@ -107,8 +108,8 @@ def schedule(
 def _describe_outcome(attempt: "Attempt") -> str:
     words = (attempt.outcome or attempt.phase).replace("needs_person", "needs a person").replace("_", " ")
     version = "" if attempt.version is None else f" (version {attempt.version})"
-    why = f": {attempt.why}." if attempt.outcome and attempt.why else ""
-    rollout = "" if attempt.rollout is None else " Its roll-out has started."
+    why = f": {printable(attempt.why)}." if attempt.outcome and attempt.why else ""
+    rollout = " It goes live after the last stage of its roll-out." if attempt.outcome == "in_stages" else ""
     return f"{words}{version}{why}{rollout}"
 
 
@@ -130,11 +131,7 @@ def _show(entries: "tuple[ScheduleEntry, ...]") -> None:
         rollout = "" if row.rollout is None else f", and rolls out with {format_stage_options(row.rollout)}"
         console.result(f"{row.task} {does} {when}{rollout}.")
         if row.is_paused:
-            choice = " --rounds 0" if row.purpose == "evaluate" else ""
-            console.result(
-                "It is paused after a restore: follow docs/runbook.md#after-a-restore, and then set it again, or run "
-                f"`edgetrain schedule {row.task}{choice} --now`."
-            )
+            console.result(f"It is {printable(row.explain_pause())}")
         limit = "" if row.monthly_dollars is None else f" of {dollars(row.monthly_dollars)}"
         epsilon = "" if row.total_epsilon is None else f"; epsilon {entry.epsilon:g} of {row.total_epsilon:g}"
         console.result(f"Spent: {dollars(entry.month_dollars)}{limit} this month{epsilon}.")

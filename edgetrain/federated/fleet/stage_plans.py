@@ -52,8 +52,9 @@ def describe_progress(rollout: RolloutDocument) -> str | None:
         arguments = f"{rollout.version} {options}"
         reason = f": {rollout.halt_reason.removesuffix('.')}" if rollout.halt_reason else ""
         back = f" Its devices return to version {rollout.previous_version}." if rollout.previous_version else ""
+        served = f" {rollout.still_served}" if rollout.still_served else ""
         return (
-            f"{subject} has halted{place}{reason}.{back} When the cause is gone, "
+            f"{subject} has halted{place}{reason}.{back}{served} When the cause is gone, "
             f"run `edgetrain models rollout {rollout.task} {arguments}`."
         )
     if stages is None:

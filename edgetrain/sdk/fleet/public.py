@@ -36,8 +36,12 @@ class Devices:
     def list(self) -> "DevicesDocument":
         """Return the `devices` with their last reports: for each task, the `version`, `assigned_version`, `health` and `reasons`."""
         from edgetrain.sdk.fleet import devices
+        from edgetrain.server.state.rejections import add_still_served
 
-        return devices.list_devices(self._fleet())
+        fleet = self._fleet()
+        listed = devices.list_devices(fleet)
+        rollouts = tuple(add_still_served(self._session.federation.models, fleet, one) for one in listed.rollouts)
+        return listed.model_copy(update={"rollouts": rollouts})
 
     def revoke(self, device: str) -> "RevokedDocument":
         """Refuse a device, by its name or id, from the next minute on, and cancel the unused codes of its name."""

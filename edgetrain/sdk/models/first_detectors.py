@@ -16,9 +16,10 @@ from edgetrain.sdk.documents import CocoState
 from edgetrain.sdk.models.converted_detr import detr_files
 from edgetrain.sdk.models.pretrained import import_detr
 from edgetrain.sdk.models.promoting import Progress, promote
-from edgetrain.sdk.models.registry import find_model, list_models, read_served_pointer
+from edgetrain.sdk.models.registry import find_model, list_models
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints
 from edgetrain.server.state.central.promotions import STARTING, Promotions
+from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.pretrained.detr import description as detr

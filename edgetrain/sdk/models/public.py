@@ -144,7 +144,8 @@ class Models:
         """Yield the result of `predict` in pieces, so that a long log or sound needs bounded memory."""
         from edgetrain.models.inference.versions import explain_unusable, list_needed_files
         from edgetrain.sdk.models.predictions import predict_batches_from_files
-        from edgetrain.sdk.models.registry import fetch_version_files, read_served_pointer
+        from edgetrain.sdk.models.registry import fetch_version_files
+        from edgetrain.server.state.live_version import read_served_pointer
 
         manifest = self._find(task, version)
         live = read_served_pointer(self._session.federation.models, manifest.task)
@@ -301,6 +302,7 @@ class Models:
         """
         from edgetrain.federated.fleet.stage_plans import parse_stage_plan
         from edgetrain.sdk.fleet.stages import check_stages, follow_stages
+        from edgetrain.server.state.rejections import add_still_served
 
         plan = parse_stage_plan(stages, wait, needs_counts=needs_counts)
         if plan is not None and percent is not None:
@@ -318,10 +320,13 @@ class Models:
         comparison = self._compare(manifest, replaced, confirm)
         self._compare(manifest, rollouts.find_on_trial(manifest), confirm)
         begun = self._report_remarks(rollouts.roll_out(manifest, percent, comparison, plan=plan))
-        return follow_stages(connection, rollouts.devices, begun, note) if follow else begun
+        if not follow:
+            return begun
+        ended = follow_stages(connection, rollouts.devices, begun, note)
+        return add_still_served(rollouts.models, rollouts.devices, ended)
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
-        """Return all devices to the version before the last roll-out."""
+        """Return all devices to the version before the last roll-out. A schedule pauses, and undoes its own promotion."""
         name = self._session.resolve_task_name(task)
         return self._report_remarks(self._rollouts().roll_back(name))
 
@@ -343,7 +348,7 @@ class Models:
         return comparison
 
     def _report_remarks(self, done: "RolloutDocument") -> "RolloutDocument":
-        for remark in filter(None, (done.notice, _omit_change(done.warning, done.comparison))):
+        for remark in filter(None, (done.notice, _omit_change(done.warning, done.comparison), done.still_served)):
             self._session.reporter.note(remark)
         return done
 

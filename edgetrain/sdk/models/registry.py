@@ -6,7 +6,7 @@ from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.whole_files import replace_file
-from edgetrain.contracts import DataIndex, FileEntry, Manifest, ServedPointer, TaskSpec
+from edgetrain.contracts import DataIndex, FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, ProgramInvalid
 from edgetrain.federated.privacy.conditions import list_version_conditions
@@ -17,6 +17,7 @@ from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
 from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version, select_manifests
+from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.storage.base import ObjectStore, find_record, read_record, sha256_of
 
 
@@ -53,11 +54,6 @@ def find_model(
         )
         raise ModelNotFound(f"task {task!r} has no published model: {remedy}")
     return newest
-
-
-def read_served_pointer(models: ObjectStore, task: str) -> ServedPointer | None:
-    """Return which version of a task was promoted last, if one was."""
-    return find_record(models, keys.served_pointer(task), ServedPointer)
 
 
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:

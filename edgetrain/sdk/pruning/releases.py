@@ -6,9 +6,9 @@ from edgetrain.contracts import VersionPromotion
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.models.registry import read_served_pointer
 from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.fleet.devices import DeviceStore, DynamoDevices
+from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
@@ -20,7 +20,8 @@ def list_released(
     """Yield those of a task's `versions` that are in use, each with the reason."""
     outputs = federation.outputs
     rows = TableRows(connection.client("dynamodb"), outputs.ledger_table)
-    for attempt in filter(None, (schedule.current for schedule in ScheduleStore(rows).schedules(task))):
+    attempts = (one for row in ScheduleStore(rows).schedules(task) for one in (row.current, row.release))
+    for attempt in filter(None, attempts):
         for version in (attempt.version, attempt.live_version):
             yield version, f"attempt {attempt.id} of its schedule uses it"
     # Before the pointer, so that a promotion which ends meanwhile is in one of the two.

@@ -11,7 +11,10 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from edgetrain.sdk.session import Session
+from edgetrain.server.operations.schedules.attention import update_attention
+from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
+from edgetrain.server.state.rejections import warn_if_still_served
 from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
 from edgetrain.storage.executions import StepFunctionsExecutions
 from edgetrain.storage.rows import TableRows
@@ -31,22 +34,24 @@ def pause_schedules(connection: Connection) -> None:
     if (table := read_outputs(connection).get("LedgerTable")) is not None:
         store = ScheduleStore(TableRows(connection.client("dynamodb"), table))
         for schedule in store.schedules():
-            store.set_paused(schedule, is_paused=True)
+            update_attention(store, MonitoringStore(store.rows), store.set_paused(schedule, datetime.now(UTC)))
 
 
 def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
     """See `Schedules.run`."""
+    from edgetrain.server.operations.schedules.planning import make_attempt
+
     store, now = connect_schedules(session), format_time(datetime.now(UTC))
     schedule = _change(
         store, task, lambda row: {} if row.current or row.asked_at else {"asked_at": now}, is_evaluation=is_evaluation
     )
     for one in store.schedules(task):
         if one.is_paused and one.purpose == schedule.purpose:  # also that of `-c retrain`, which cannot be set again
-            store.set_paused(one, is_paused=False)
+            update_attention(store, MonitoringStore(store.rows), store.set_paused(one, None))
     due_at = schedule.asked_at if schedule.current is None else schedule.current.due_at
     said = None
     while True:
-        invoke_tick(session.connection, TICKS[schedule.next_architecture])
+        invoke_tick(session.connection, TICKS[schedule.next_architecture], {"task": task})
         row = next((one for one in store.schedules(task) if one.name == schedule.name), None)
         if row is None or due_at not in (row.asked_at, row.current and row.current.due_at):
             break
@@ -56,16 +61,15 @@ def run_now(session: Session, task: str, *, is_evaluation: bool) -> Attempt:
             doing = "measuring" if row.purpose == "evaluate" else said.replace("_", " ")
             session.reporter.note(f"Attempt {row.current.id} is {doing}.")
         time.sleep(max(MIN_PAUSE_SECONDS, session.poll_interval))
-    for attempt in store.attempts(task):
-        if (attempt.schedule, attempt.due_at) == (schedule.name, due_at):
-            return attempt
+    if (attempt := store.ended.find(make_attempt(schedule, due_at or now))) is not None:
+        return attempt
+    if row is not None and row.is_paused:
+        raise UsageError(f"the schedule of task {task!r} has just been {row.explain_pause().removesuffix('.')}")
     raise UsageError(f"the schedule of task {task!r} was removed or replaced before its attempt began")
 
 
 def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None:
     """See `Schedules.remove`."""
-    from edgetrain.server.operations.schedules.attention import update_attention
-
     store, outputs = connect_schedules(session), read_outputs(session.connection)
 
     def mark_removed(row: TaskSchedule) -> dict[str, Any]:
@@ -83,8 +87,22 @@ def remove_schedule(session: Session, task: str, *, is_evaluation: bool) -> None
             if (execution := executions.named(name)) is not None and execution.status == "RUNNING":
                 executions.stop(execution.arn, "the schedule was removed")
                 session.reporter.note(f"Stopped {name}.")
-        invoke_tick(session.connection, TICKS[attempt.architecture])
+        invoke_tick(session.connection, TICKS[attempt.architecture], {"task": task})
     update_attention(store, MonitoringStore(store.rows), schedule)
+    _hand_over_release(session, store, schedule.release)
+
+
+def _hand_over_release(session: Session, store: ScheduleStore, release: Attempt | None) -> None:
+    """Tell the user what a removed schedule will no longer do for its latest version."""
+    if release is None:
+        return
+    if release.outcome == "in_stages":
+        command = f"edgetrain models promote {release.task} --version {release.version}"
+        store.ended.revise(release, release.end("skipped", "the schedule was removed during its stages"))
+        session.reporter.note(f"Version {release.version} is not promoted: if it passes its stages, run `{command}`.")
+    rollout = DynamoDevices(store.rows).rollout(release.task)
+    if (warning := warn_if_still_served(session.federation.models, (), rollout)) is not None:
+        session.reporter.note(warning)
 
 
 def _change(

@@ -43,7 +43,7 @@ class Schedules:
             monthly_dollars: The most that its attempts may cost in a calendar month, at list prices.
             total_epsilon: The most that the epsilons of the task's attempts may ever add up to. Private runs need it.
             at: The time of day of the first attempt, in UTC, such as `"03:00"`. Default: after one interval.
-            stages: Roll each promoted version out in these stages, as `models.rollout` does. Default: no roll-out.
+            stages: Roll each version out in these stages, as `models.rollout` does, and promote it after the last. Default: no roll-out.
             wait: The shortest time of each stage. Default: a day.
             needs_counts: Whether stages compare the devices' answers.
             central: Whether it trains centrally.
@@ -84,12 +84,14 @@ class Schedules:
     def run(self, task: str | Path, *, evaluation: bool = False) -> "Attempt":
         """Make an attempt now, or join the one in progress, and return it with its `outcome`. The regular times stay.
 
+        This resumes a paused schedule. It does not wait for stages: the outcome is then `in_stages`.
+
         Args:
             task: The task's name or file.
             evaluation: Choose the schedule that only measures, if the task has both.
 
         Raises:
-            UsageError: The task has no such schedule.
+            UsageError: The task has no such schedule, or a new halt or rollback has just paused it.
         """
         from edgetrain.sdk.schedules.acting import run_now
 

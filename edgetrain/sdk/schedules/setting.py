@@ -62,7 +62,7 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
     _check_amount("--monthly-dollars", wanted.monthly_dollars, limits.MAX_BUDGET_DOLLARS)
     if wanted.total_epsilon is not None:
         _check_amount("--total-epsilon", wanted.total_epsilon, MAX_TOTAL_EPSILON)
-    for name in ("run_id", "training_id"):
+    for name in ("run_id", "training_id", "release_terms"):
         if {**wanted.document, **wanted.options}.get(name) is not None:
             raise UsageError(f"{name}: expected none in a schedule, because each attempt gets its own")
     outputs = _check_deployment(session, wanted)
@@ -85,14 +85,16 @@ def set_schedule(session: Session, wanted: WantedSchedule, now: datetime) -> Sch
             return schedule
         keeps_times = wanted.at is None and stored.every_seconds == every
         next_at = stored.next_at if keeps_times else schedule.next_at
-        return schedule.model_copy(update={"current": stored.current, "next_at": next_at})
+        kept = {name: getattr(stored, name) for name in ("current", "release", "yardsticks", "paused_by_rollout")}
+        return schedule.model_copy(update={**kept, "next_at": next_at})
 
     store = connect_schedules(session)
     allow_rollouts(session.federation.models, schedule)
     stored = store.change(schedule.task, schedule.name, replace)
     store.keep_appointment(stored, now)
     update_attention(store, MonitoringStore(store.rows), stored)
-    return summarise_schedule(stored, store.attempts(stored.task), now)
+    totals = store.ended.read_totals(stored.task)
+    return summarise_schedule(stored, totals, now, store.attempts(stored.task, totals))
 
 
 def parse_times(every: str | timedelta, at: str | None, now: datetime) -> tuple[int, datetime]:

@@ -2,7 +2,7 @@
 
 import time
 from datetime import UTC, datetime
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -17,6 +17,9 @@ from edgetrain.ids import is_id, run_id_from
 from edgetrain.server.rounds.shared import Clock, RoundStores
 from edgetrain.server.state.causes import failure_of
 from edgetrain.storage.base import find_record, write_record
+
+#: Begins the reason of a training whose version is good enough, but not live yet.
+AWAITS_STAGES: Final = "its schedule promotes it after the last stage of its roll-out"
 
 
 def training_id_of(execution_name: str, execution_input: Any) -> str:
@@ -51,7 +54,8 @@ def reject_model(stores: RoundStores, request: RejectModelRequest, *, clock: Clo
     """Reject a version: it stays in the registry, and the live version stays live."""
     was_promoted = stores.runs.find(keys.training_file(request.training_id, keys.PROMOTION_FILE)) is not None
     end_training(stores, request.training_id, "REJECTED", request.why, clock, version=request.version)
-    stores.measures.add("RejectModelRejected", reason="EndpointFailed" if was_promoted else "WorseThanLive")
+    if not request.why.startswith(AWAITS_STAGES):
+        stores.measures.add("RejectModelRejected", reason="EndpointFailed" if was_promoted else "WorseThanLive")
     return TrainingRequest(training_id=request.training_id)
 
 

@@ -19,8 +19,11 @@ from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
-from edgetrain.models.evaluation.comparison import decide_promotion
+from edgetrain.models.evaluation.comparison import Decision, decide_promotion
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.models.evaluation.trust import Candidate, decide_release
+from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick
 from edgetrain.models.inference.raw_inputs import complete_spec
 from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.server.central.trained import read_training, unpacked
@@ -31,7 +34,7 @@ from edgetrain.storage.base import read_record, read_verified, write_record
 
 
 def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingRequest:
-    """Write the metrics and the result of `decide_promotion`, once."""
+    """Write the metrics and the result of `decide_promotion`, or for a schedule that of `decide_release`, once."""
     training = read_training(stores, request.training_id)
     key = keys.training_file(training.training_id, keys.SCORED_FILE)
     try:
@@ -70,6 +73,18 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     quality = _quality(trained.listed, spec, measured, y, index) if is_detector else measured.assessment
     if quality is not None:  # a detector may also have learned from feedback
         quality = name_lacking_classes(quality, spec.labels, () if is_detector else index.untrained)
+    terms = training.input.release_terms
+    if terms is not None and live is not None and live.version != terms.live_version:
+        decision = Decision(is_good_enough=False, why=f"version {live.version} went live during the schedule's attempt")
+    elif terms is not None:
+        candidate = Candidate(
+            make_yardstick(metrics, quality, count_imported(index)),
+            decision,
+            verdict_of(metrics, quality, is_federated=False),
+            by_client=None if quality is None else quality.by_client,
+            accepted_classes=spec.labels if training.input.accept_interface_change else None,
+        )
+        decision = decide_release(candidate, terms)
     return ScoredModel(
         training_id=training.training_id,
         metrics=metrics,

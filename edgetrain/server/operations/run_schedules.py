@@ -1,4 +1,4 @@
-"""RunSchedules: begin the attempts that are due, and advance those in progress (ADR 88).
+"""RunSchedules: begin the attempts that are due, advance those in progress, and follow their releases (ADR 88).
 
 Each step replaces the schedule's row on condition that it is unchanged, and names in that row what the next step starts. So ticks may be
 lost, repeated or concurrent.
@@ -11,30 +11,63 @@ from typing import Any
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.errors import PermanentError
 from edgetrain.server.operations.failures import Failures
-from edgetrain.server.operations.schedules.attention import choose_problem, update_attention
+from edgetrain.server.operations.schedules.allowance import ROLLOUT_ROWS, Allowance
+from edgetrain.server.operations.schedules.attention import note_problem, update_attention
 from edgetrain.server.operations.schedules.comparing import compare_with_live, follow_evaluation
+from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
 from edgetrain.server.operations.schedules.planning import make_attempt, plan_attempt
-from edgetrain.server.operations.schedules.releasing import promote_version, roll_out_version
+from edgetrain.server.operations.schedules.releasing import is_served, promote_version, roll_out_version
 from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores, read_manifest
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
 from edgetrain.server.state.live_version import find_live_version
 
 
 def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -> None:
-    """Take all steps that are possible now. The rule of `-c retrain` sends its `time` in the event.
+    """Take the steps that are possible now. The event may name one `task`; the rule of `-c retrain` sends its `time`.
 
     Raises:
         Exception: the first error of a schedule, after all others have had their turn.
     """
-    schedules, failures = services.stores.schedules.schedules(), Failures()
-    if isinstance(services, CentralServices) and _mirror_setting(services, schedules, event.get("time"), now):
-        schedules = services.stores.schedules.schedules()
-    for schedule in schedules:
+    failures = Failures()
+    schedules = _read_schedules(services.stores, event.get("task"), failures)
+    if isinstance(services, CentralServices) and "task" not in event:
+        with failures.collect("-c retrain"):
+            if _mirror_setting(services, schedules, event.get("time"), now):
+                schedules = services.stores.schedules.schedules()
+    allowance = Allowance()
+    for schedule in sorted(schedules, key=_find_start_of_wait):
         with failures.collect(schedule.task):
-            row: TaskSchedule | None = schedule
-            while row is not None and (row.is_removed or not row.is_paused):
-                row = _advance(services, row, now) or _claim(services, row, now)
+            _run_schedule(services, schedule, allowance, now)
     failures.raise_first()
+
+
+def _read_schedules(stores: Stores, task: str | None, failures: Failures) -> list[TaskSchedule]:
+    schedules = []
+    for key, body in stores.schedules.read_unparsed(task).items():
+        with failures.collect(key):
+            schedules.append(TaskSchedule.model_validate_json(body))
+    return schedules
+
+
+def _find_start_of_wait(schedule: TaskSchedule) -> str:
+    """Return the time by which schedules take turns, so that none waits for the allowance forever."""
+    return schedule.current.due_at if schedule.current else schedule.asked_at or schedule.next_at or ""
+
+
+def _run_schedule(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> None:
+    """Take a schedule's steps until it has to wait."""
+    ended = services.stores.schedules.ended
+    while not ended.is_added_up(schedule.task):
+        if allowance.is_spent:
+            return
+        allowance.rows += ended.add_up_earlier(schedule.task)
+    row: TaskSchedule | None = schedule
+    while row is not None and (row.is_removed or not row.is_restored):
+        followed = _follow_rollout(services, row, now)
+        if followed != row:
+            row = _store(services.stores, row, followed)
+        else:
+            row = _advance(services, row, allowance, now) or _claim(services, row, allowance, now)
 
 
 def _mirror_setting(
@@ -48,8 +81,8 @@ def _mirror_setting(
     if row is not None and row.input == given and not row.is_removed and due_at is None:
         return False
     fields: dict[str, Any] = {"input": {**given}, "is_removed": False}
-    if due_at is not None:
-        fields["asked_at"] = format_time(datetime.fromisoformat(due_at))
+    if due_at is not None:  # a late repetition must not replace a newer time
+        fields["asked_at"] = max(format_time(datetime.fromisoformat(due_at)), (row and row.asked_at) or "")
     first = TaskSchedule(
         task=given["task"],
         purpose="retrain",
@@ -64,17 +97,55 @@ def _mirror_setting(
     return True
 
 
-def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
+def _follow_rollout(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule:
+    """Return a schedule as the task's roll-out leaves it: paused, or with the next step of its release."""
+    stores = services.stores
+    if schedule.purpose != "retrain" or schedule.is_removed:
+        return schedule
+    rollout = stores.devices.rollout(schedule.task)
+    schedule = pause_after_rejection(stores, schedule, rollout, now)
+    if schedule.release is None or isinstance(services, CentralServices):
+        return schedule
+    release = follow_release(services, schedule.release, rollout)
+    if release == schedule.release:
+        return schedule
+    without_release = schedule.model_copy(update={"release": None})
+    if release is None:
+        return without_release
+    stores.schedules.ended.revise(schedule.release, release)
+    return _note_outcome(without_release, release, now)
+
+
+def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
+    """Return a schedule with the problem, the release and the yardstick that an attempt leaves."""
+    schedule = note_problem(schedule, ended, now)
+    if ended.promoted_at is not None and ended.yardstick is not None:
+        replaced = {version: one for version, one in schedule.yardsticks.items() if version == str(ended.live_version)}
+        schedule = schedule.model_copy(update={"yardsticks": replaced | {str(ended.version): ended.yardstick}})
+        ended = ended.replace(yardstick=None)
+    is_released = ended.outcome in ("in_stages", "promoted", "withdrawn")
+    return schedule.model_copy(update={"release": ended}) if is_released else schedule
+
+
+def _advance(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> TaskSchedule | None:
     """Take one step of the current attempt. Return the changed row, or None if it has to wait or another tick was faster."""
-    store, attempt = services.stores.schedules, schedule.current
-    if attempt is None:
-        is_done = schedule.architecture == services.architecture and _is_decided(services.stores, schedule.problem)
-        return _settle(services.stores, schedule, None, now) if is_done else None
+    stores = services.stores
+    store = stores.schedules
+    if (attempt := schedule.current) is None:
+        if schedule.architecture != services.architecture or not _is_decided(stores, schedule.problem):
+            return None
+        return _store(stores, schedule, schedule.model_copy(update={"problem": None, "problem_since": None}))
     if attempt.phase == "ended":
         store.add_attempt(schedule, attempt, now)
-        return _settle(services.stores, schedule, choose_problem(schedule.problem, attempt), now)
+        idle = _note_outcome(schedule.model_copy(update={"current": None}), attempt, now)
+        store.keep_appointment(idle, now)
+        return _store(stores, schedule, idle)
     if schedule.next_architecture != services.architecture:
         return None
+    if attempt.phase == "rolling_out" and schedule.rollout is not None:
+        if allowance.is_spent:
+            return None
+        allowance.rows += ROLLOUT_ROWS
     try:
         stepped = _take_step(services, schedule, attempt)
     except PermanentError as error:
@@ -91,12 +162,16 @@ def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskS
 def _take_step(services: Services, schedule: TaskSchedule, attempt: Attempt) -> Attempt:
     """Return the attempt after its next step, or unchanged while it waits for an execution."""
     stores = services.stores
-    if attempt.phase == "rolling_out" and schedule.rollout is None:
+    is_stopped = schedule.is_removed or schedule.is_paused
+    if attempt.phase == "rolling_out" and (is_stopped or schedule.rollout is None) and is_served(stores, attempt):
         return attempt.end("promoted")
-    if schedule.is_removed and attempt.phase == "comparing":
-        return attempt.replace(data_state=None).end("skipped", "the schedule was removed")
+    if is_stopped and attempt.phase in ("comparing", "rolling_out"):
+        why = f"the schedule was {'removed' if schedule.is_removed else 'paused'}"
+        return attempt.replace(data_state=None).end("skipped", why)
+    if attempt.phase == "rolling_out" and schedule.rollout is None:  # it was set again, without stages
+        return attempt.replace(phase="promoting") if attempt.promoted_at is None else attempt.end("promoted")
     if isinstance(services, CentralServices):
-        return follow_training(services, attempt)
+        return follow_training(services, schedule, attempt)
     if attempt.schedule == "evaluate":
         return follow_evaluation(stores, attempt)
     if attempt.version is None:
@@ -106,7 +181,7 @@ def _take_step(services: Services, schedule: TaskSchedule, attempt: Attempt) -> 
         return compare_with_live(stores, schedule, attempt, new)
     if attempt.phase == "rolling_out" and schedule.rollout is not None:
         return roll_out_version(services, schedule.rollout, attempt, new)
-    return promote_version(services, attempt, new)
+    return promote_version(services, attempt, new.version)
 
 
 def _is_decided(stores: Stores, problem: Attempt | None) -> bool:
@@ -116,27 +191,30 @@ def _is_decided(stores: Stores, problem: Attempt | None) -> bool:
     return (find_live_version(stores.models, stores.devices, problem.task) or 0) >= problem.version
 
 
-def _settle(stores: Stores, schedule: TaskSchedule, problem: Attempt | None, now: datetime) -> TaskSchedule | None:
-    """Leave a schedule without a current attempt, after showing its `problem`, and telling devices of its next time."""
-    idle = schedule.model_copy(update={"current": None, "problem": problem})
-    update_attention(stores.schedules, stores.monitoring, idle)
-    stores.schedules.keep_appointment(idle, now)
-    return stores.schedules.replace(schedule, current=None, problem=problem)
+def _store(stores: Stores, schedule: TaskSchedule, changed: TaskSchedule) -> TaskSchedule | None:
+    """Replace a schedule's row, after showing what needs attention. Return None if another process was faster."""
+    if schedule not in stores.schedules.schedules(schedule.task):
+        return None
+    update_attention(stores.schedules, stores.monitoring, changed)
+    return stores.schedules.replace(schedule, **dict(changed))
 
 
-def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
+def _claim(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> TaskSchedule | None:
     """Begin the attempt of a due time, and move `next_at` into the future. Return the changed row, or None."""
     stores, store = services.stores, services.stores.schedules
     if schedule.is_removed and schedule.current is None:
         update_attention(store, stores.monitoring, schedule)
         store.delete(schedule)
     due_at, next_at = _find_due_time(schedule, now)
-    if due_at is None or schedule.is_removed or schedule.architecture != services.architecture:
+    if due_at is None or schedule.is_removed or schedule.is_paused or schedule.architecture != services.architecture:
         return None
-    attempt, earlier, current = make_attempt(schedule, due_at), store.attempts(schedule.task), schedule.current
-    is_repeated = any(one is not None and one.id == attempt.id for one in (current, *earlier))
+    attempt = make_attempt(schedule, due_at)
+    current = schedule.current
+    is_repeated = (current is not None and current.id == attempt.id) or store.ended.find(attempt) is not None
     if current is None and not is_repeated:
-        planned = _plan(services, schedule, attempt, earlier)
+        if (planned := _plan(services, schedule, attempt, allowance)) is None:
+            store.keep_appointment(schedule, now)
+            return None
         return store.replace(schedule, current=planned, next_at=next_at, asked_at=None)
     claimed = store.replace(schedule, next_at=next_at, asked_at=None)
     if claimed is not None and current is not None and not is_repeated:
@@ -153,14 +231,19 @@ def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, s
     return schedule.asked_at or format_time(last), format_time(last + every)
 
 
-def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt, earlier: list[Attempt]) -> Attempt:
+def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance) -> Attempt | None:
+    """Return the planned attempt, or None if it has to wait for a change of the live version, or for the allowance."""
     rollout = services.stores.devices.rollout(schedule.task)
     if schedule.name == "retrain" and rollout is not None and rollout.is_staged:
         return attempt.end(
             "skipped", f"the roll-out of version {rollout.ordered.version} has not passed all its stages"
         )
+    if schedule.release is not None and schedule.release.outcome != "promoted":
+        return None
+    if schedule.name == "retrain" and schedule.has_devices and allowance.is_spent:
+        return None
     instance_type = services.instance_type if isinstance(services, CentralServices) else None
     try:
-        return plan_attempt(services.stores, schedule, attempt, earlier, instance_type)
+        return plan_attempt(services.stores, schedule, attempt, allowance, instance_type)
     except PermanentError as error:
         return attempt.end("failed", str(error))

@@ -13,9 +13,14 @@ from edgetrain.storage.base import ObjectStore, find_record
 Input = TypeVar("Input", RunInput, TrainingInput)
 
 
+def read_served_pointer(models: ObjectStore, task: str) -> ServedPointer | None:
+    """Return the pointer that the task's last promotion has written."""
+    return find_record(models, keys.served_pointer(task), ServedPointer)
+
+
 def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int | None:
     """Return the version that was promoted last, or else the last one whose roll-out has reached all devices."""
-    if (pointer := find_record(models, keys.served_pointer(task), ServedPointer)) is not None:
+    if (pointer := read_served_pointer(models, task)) is not None:
         return pointer.version
     rollout = None if devices is None else devices.rollout(task)
     if rollout is not None and rollout.settled_version is not None:

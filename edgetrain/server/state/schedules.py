@@ -1,20 +1,28 @@
-"""The rows of schedules, of their ended attempts, and of the times in which they need devices (ADR 88)."""
+"""The rows of schedules, and of the times in which they need devices (ADR 88)."""
 
 import json
-from collections.abc import Callable
+import logging
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import groupby
 from typing import Any, Final
+
+from pydantic import ValidationError
 
 from edgetrain import keys, limits
 from edgetrain.common import row_keys
 from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment, Attempt, ScheduleEntry, TaskSchedule, format_time
+from edgetrain.server.state.attempts import MAX_SHOWN_ATTEMPTS, AttemptStore, TaskTotals
 from edgetrain.storage.base import ObjectStore
-from edgetrain.storage.rows import TableRows
+from edgetrain.storage.rows import BODY, TableRows
 
-#: The attempts in an entry.
-MAX_SHOWN_ATTEMPTS: Final = 20
+logger = logging.getLogger(__name__)
+
+#: The tasks whose entries are read concurrently.
+TASKS_AT_ONCE: Final = 8
 #: An attempt that has spent nothing is kept for this many intervals of its schedule.
 KEPT_INTERVALS: Final = 1000
 #: Devices wake this long before an attempt, and stay awake this long after its last tick.
@@ -32,10 +40,26 @@ class ScheduleStore:
 
     rows: TableRows
 
-    def schedules(self, task: str | None = None) -> list[TaskSchedule]:
-        """Return the schedules of a task, or of all tasks."""
+    @property
+    def ended(self) -> AttemptStore:
+        """Return the attempts that have ended."""
+        return AttemptStore(self.rows)
+
+    def read_unparsed(self, task: str | None = None) -> dict[str, str]:
+        """Return the JSON of a task's schedules, or of all, by sort key, so that an unreadable row fails alone."""
         prefix = "" if task is None else row_keys.dynamo_task_entry(task, "")
-        return [*self.rows.all(row_keys.DYNAMO_SCHEDULES, TaskSchedule, prefix)]
+        items = self.rows.items(row_keys.DYNAMO_SCHEDULES, prefix)
+        return {item["SK"]["S"]: item.get(BODY, {}).get("S", "") for item in items}
+
+    def schedules(self, task: str | None = None) -> list[TaskSchedule]:
+        """Return the schedules of a task, or of all tasks. An unreadable one is logged here, and makes RunSchedules fail."""
+        found = []
+        for key, body in self.read_unparsed(task).items():
+            try:
+                found.append(TaskSchedule.model_validate_json(body))
+            except ValidationError as error:
+                logger.warning("The schedule %s is left out, because it cannot be read: %s", key, error)
+        return found
 
     def change(self, task: str, name: str, change: Callable[[TaskSchedule | None], TaskSchedule]) -> TaskSchedule:
         """Replace a schedule by the result of `change`, as `TableRows.change` does."""
@@ -55,11 +79,11 @@ class ScheduleStore:
         except _Outdated:
             return None
 
-    def set_paused(self, schedule: TaskSchedule, *, is_paused: bool) -> None:
-        """Pause a schedule, or let it go on, even if a tick has changed it since it was read."""
-        self.change(
-            schedule.task, schedule.name, lambda row: (row or schedule).model_copy(update={"is_paused": is_paused})
-        )
+    def set_paused(self, schedule: TaskSchedule, since: datetime | None) -> TaskSchedule:
+        """Pause a restored schedule, or with None resume any, even if a tick has changed it since it was read."""
+        paused_at = None if since is None else format_time(since)
+        fields = {"is_paused": since is not None, "paused_at": paused_at, "pause_reason": None}
+        return self.change(schedule.task, schedule.name, lambda row: (row or schedule).model_copy(update=fields))
 
     def delete(self, schedule: TaskSchedule) -> None:
         """Delete a schedule unless it has changed since it was read. Its attempts stay, and count against later budgets."""
@@ -78,22 +102,37 @@ class ScheduleStore:
         self.rows.put(row_keys.DYNAMO_APPOINTMENTS, key, row, expires_at=ends_at)
 
     def add_attempt(self, schedule: TaskSchedule, attempt: Attempt, now: datetime) -> None:
-        """Record an attempt that has ended, unless it is recorded already. One that counts against a budget never expires."""
+        """Record and charge an attempt that has ended, once. One that counts against a budget never expires."""
         expires_at = None
         if not (attempt.dollars or attempt.epsilon or attempt.version):
             expires_at = now.timestamp() + KEPT_INTERVALS * (schedule.every_seconds or 86_400)
-        partition, key = row_keys.dynamo_attempts(attempt.task), row_keys.dynamo_point(attempt.due_at, attempt.id)
-        self.rows.add(partition, key, attempt.replace(ended_at=format_time(now)), expires_at=expires_at)
+        self.ended.add(attempt.replace(ended_at=format_time(now), yardstick=None), expires_at)
 
-    def attempts(self, task: str) -> list[Attempt]:
-        """Return the ended attempts of all schedules that a task has had, newest first."""
-        return [*self.rows.all(row_keys.dynamo_attempts(task), Attempt)][::-1]
+    def attempts(self, task: str, totals: TaskTotals | None = None) -> list[Attempt]:
+        """Return the latest ended attempts of each schedule that a task has had, newest first."""
+        totals = totals or self.ended.read_totals(task)
+        return self.ended.read(task, (key for one in totals.schedules.values() for key in one.newest))
 
     def entries(self, now: datetime, task: str | None = None) -> list[ScheduleEntry]:
-        """Return the schedules of a task, or of all tasks, with their spending and their latest attempts."""
-        return [
-            summarise_schedule(one, self.attempts(one.task), now) for one in self.schedules(task) if not one.is_removed
-        ]
+        """Return the schedules of a task, or of all readable tasks, with their spending and their latest attempts."""
+
+        def summarise(name: str, schedules: list[TaskSchedule]) -> list[ScheduleEntry]:
+            try:
+                totals = self.ended.read_totals(name)
+                attempts = self.attempts(name, totals)
+            except ValidationError as error:
+                if task is not None:
+                    raise
+                logger.warning(
+                    "The schedules of %s are left out, because their attempts cannot be read: %s", name, error
+                )
+                return []
+            return [summarise_schedule(one, totals, now, attempts) for one in schedules]
+
+        shown = (one for one in self.schedules(task) if not one.is_removed)
+        by_task = {name: [*schedules] for name, schedules in groupby(shown, lambda one: one.task)}
+        with ThreadPoolExecutor(TASKS_AT_ONCE) as pool:
+            return [entry for entries in pool.map(summarise, by_task, by_task.values()) for entry in entries]
 
 
 def allow_rollouts(models: ObjectStore, schedule: TaskSchedule) -> None:
@@ -110,15 +149,18 @@ def is_rollout_allowed(models: ObjectStore, task: str, plan: StagePlan) -> bool:
     return allowed is not None and StagePlan.model_validate(allowed) == plan
 
 
-def summarise_schedule(schedule: TaskSchedule, ended: list[Attempt], now: datetime) -> ScheduleEntry:
-    """Add up what a schedule has spent or reserved. `ended` has the attempts of its whole task, newest first."""
-    current = schedule.current
-    attempts = ended if current is None or any(one.id == current.id for one in ended) else [current, *ended]
-    own = [one for one in attempts if one.schedule == schedule.name]
-    month = f"{now.astimezone(UTC):%Y-%m}"
+def summarise_schedule(
+    schedule: TaskSchedule, totals: TaskTotals, now: datetime, ended: Sequence[Attempt] = ()
+) -> ScheduleEntry:
+    """Return what a schedule has spent or reserved. `ended` has the latest attempts of its whole task, newest first."""
+    own = [one for one in ended if one.schedule == schedule.name]
+    if (current := schedule.current) is not None:
+        totals = totals.add(current)
+        if all(one.id != current.id for one in own):
+            own.insert(0, current)
     return ScheduleEntry(
         schedule=schedule,
-        month_dollars=sum(one.dollars for one in own if one.due_at.startswith(month)),
-        epsilon=sum(one.epsilon for one in attempts),
+        month_dollars=totals.get(schedule.name).dollars_by_month.get(f"{now.astimezone(UTC):%Y-%m}", 0),
+        epsilon=sum(one.epsilon for one in totals.schedules.values()),
         attempts=tuple(own[:MAX_SHOWN_ATTEMPTS]),
     )

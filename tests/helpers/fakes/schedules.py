@@ -2,9 +2,11 @@
 
 import hashlib
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from edgetrain import keys
@@ -21,6 +23,7 @@ from edgetrain.contracts import (
     ServedPointer,
     SiteRow,
 )
+from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.services import EdgeServices, Services
@@ -28,6 +31,8 @@ from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.rollouts import Rollouts
 from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.server.state.live_version import find_live_version
+from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.schedules import ScheduleStore, allow_rollouts
 from edgetrain.storage.base import write_record
 from edgetrain.storage.rows import TableRows
@@ -38,6 +43,8 @@ from tests.helpers.fakes.stores import memory_stores
 from tests.helpers.rounds.federation import Federation, put_data, put_program
 
 DAY = timedelta(days=1)
+DEVICES = {"cohort": {"lambda": 0, "device": 2}}
+PLAN = StagePlan(percents=(10, 100), wait_seconds=60)
 SERVED_SPEC = SPEC.model_copy(update={"frozen": (FrozenWeight(name="bias", offset=0, axes=(0,)),)})
 
 
@@ -49,6 +56,26 @@ def _play_round() -> ClosedRound:
     federation.start()
     federation.play()
     return federation.closed()
+
+
+@contextmanager
+def store_schedule(store: ScheduleStore, task: str) -> Iterator[None]:
+    """Store a schedule that is due next week, with two attempts that have ended."""
+    now = datetime.now(UTC)
+    at = now.isoformat()
+    common = {"task": task, "architecture": "central", "input": {}}
+    weekly = {"every_seconds": 7 * 86_400, "next_at": (now + timedelta(7)).isoformat(), "set_at": at}
+    schedule = TaskSchedule(**common, **weekly, purpose="retrain", monthly_dollars=5)
+    ended = partial(Attempt, **common, phase="ended", due_at=at, ended_at=at)
+    store.add_attempt(
+        schedule, ended(id="a", outcome="worse", version=2, dollars=4.9, why="its AP50 is 0.1, below 0.4"), now
+    )
+    store.add_attempt(schedule, ended(id="b", outcome="budget_spent", why="0.10 dollars are left for this month"), now)
+    store.change(task, schedule.name, lambda _: schedule)
+    try:
+        yield
+    finally:
+        store.delete(schedule)
 
 
 class Scheduled:
@@ -93,7 +120,9 @@ class Scheduled:
         row = SiteRow(name=name, device=name, account=None, tasks=("toy",), wake=None, joined_at="", declared=declared)
         self.rows.put(row_keys.DYNAMO_SITES, name, row)
 
-    def publish(self, model: str = keys.MODEL_FILE, **lineage: Any) -> Manifest:
+    def publish(
+        self, model: str = keys.MODEL_FILE, metrics: dict[str, float] | None = None, **lineage: Any
+    ) -> Manifest:
         version, files = len(self.versions) + 1, []
         program = {
             name: self.models.get(keys.program_file("toy", "p1", name)) for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE)
@@ -102,12 +131,15 @@ class Scheduled:
             key = keys.model_file("toy", version, name)
             self.models.put(key, body)
             files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
-        manifest = Manifest(task="toy", version=version, created_at="", files=tuple(files), metrics={}, lineage=lineage)
+        manifest = Manifest(
+            task="toy", version=version, created_at="", files=tuple(files), metrics=metrics or {}, lineage=lineage
+        )
         self.versions.append(write_record(self.models, keys.model_file("toy", version, keys.MANIFEST_FILE), manifest))
         return manifest
 
     def serve(self, version: int) -> None:
-        pointer = ServedPointer(task="toy", version=version, manifest_sha256="0" * 64, promoted_at="")
+        at = format_time(self.now)
+        pointer = ServedPointer(task="toy", version=version, manifest_sha256="0" * 64, promoted_at=at)
         self.models.put(keys.served_pointer("toy"), pointer.model_dump_json().encode())
 
     def running(self) -> tuple[str, dict[str, Any]]:
@@ -125,13 +157,23 @@ class Scheduled:
         return self.tick()
 
     def train(
-        self, dollars: float = 0.01, done: int | None = None, model: str = keys.MODEL_FILE, **promotion: Any
+        self,
+        dollars: float = 0.01,
+        done: int | None = None,
+        model: str = keys.MODEL_FILE,
+        accuracy: float | None = None,
+        clients: int = 2,
+        **promotion: Any,
     ) -> Attempt:
         """End the run with a new version. If it has `promote`, it decides as `promotion` says."""
-        name, version = self.start(), self.publish(model).version
+        name = self.start()
         done = done or self.state_table.run(name).rounds
+        metrics = {} if accuracy is None else {"accuracy": accuracy}
+        dataset_id = read_run_record(self.runs, name).dataset_id
+        version = self.publish(model, metrics, run_id=name, round=done, dataset_id=dataset_id).version
+        closed = _play_round().model_copy(update={"updates": _play_round().updates[:1] * clients})
         cost = RoundCost(round_dollars=dollars / done, run_dollars=dollars)
-        last = EvaluatedRound(closed=_play_round(), metrics={}, evaluated_at=0, cost=cost)
+        last = EvaluatedRound(closed=closed, metrics={}, evaluated_at=0, cost=cost)
         write_record(self.runs, keys.evaluated_round(name, done), last)
         ended = {"status": "SUCCEEDED", "rounds_done": done, "model_version": version}
         if self.running()[1]["promote"]:
@@ -156,3 +198,31 @@ class Scheduled:
         self.serve(self.promotions.inputs[arn]["version"])
         self.promotions.end(arn, "SUCCEEDED")
         return self.tick()
+
+    def finish(self, accuracy: float = 0.9, **training: Any) -> Attempt:
+        """End the run with a version that beats the live one on today's examples, and any promotion that follows."""
+        self.train(accuracy=accuracy, **training)
+        attempt = self.measure(accuracy)
+        if attempt.phase == "comparing":
+            attempt = self.measure(accuracy - 0.1)
+        return self.promote() if attempt.phase == "promoting" else attempt
+
+    def pass_stages(self) -> Attempt:
+        stages = self.devices.rollout("toy").stages.model_copy(update={"is_complete": True})
+        self._change_rollout(stages=stages, percent=stages.plan.percents[-1])
+        return self.tick()
+
+    def halt(self) -> None:
+        self._change_rollout(state="HALTED", halt_reason="its answers differ")
+
+    def _change_rollout(self, **fields: Any) -> None:
+        fields["changed_at"] = self.now.isoformat(timespec="seconds")
+        self.devices.change_rollout("toy", lambda row: row.model_copy(update=fields))
+
+    @property
+    def served(self) -> int | None:
+        return find_live_version(self.models, None, "toy")
+
+    @property
+    def row(self) -> TaskSchedule:
+        return self.schedules.schedules("toy")[-1]

@@ -39,6 +39,7 @@ from tests.helpers.cloud.roles import KNOWN, Roles, Statement, chosen, is_by_a_s
 from tests.helpers.cloud.session import DeployedApi, folder_of, say, throttled_function
 from tests.helpers.fakes.contributions import offer_of, update_of
 from tests.helpers.fakes.counts import build_counts, build_part
+from tests.helpers.fakes.schedules import store_schedule
 from tests.helpers.reports.trainings import stored_training
 
 SAMPLE: Final = 6
@@ -137,7 +138,8 @@ class Callers:
             invoke_tick(self.api.cloud.connection, "WatchFleet")
         except TransientError as error:
             raise Refused("WatchFleet") from error
-        self._ask("GetMonitoring", "GET", "/monitoring", headers=self.operator)
+        with store_schedule(self.api.cloud.federation.devices.schedules, "granted"):
+            self._ask("GetMonitoring", "GET", "/monitoring", headers=self.operator)
         chart = self._ask("GetMonitoring", "GET", f"/models/{TASK}/1/monitoring", headers=self.operator).json()
         assert [one["drift"]["state"] for one in chart["drift"] if one["place"] == "devices"][-1] == "steady"
 

@@ -10,7 +10,7 @@ from edgetrain.deployment.restored_copies import STAMP_TIME, warn_if_restored
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.schedules import acting, setting
 from edgetrain.server.operations.run_schedules import run_schedules
-from tests.helpers.fakes.schedules import Scheduled
+from tests.helpers.fakes.schedules import PLAN, Scheduled
 
 WEEKLY = "toy --every 7d --monthly-dollars 5"
 OUTPUTS = {"RunSchedulesFunction": "a", "RunCentralSchedulesFunction": "b", "SchedulesRollOut": "yes"}
@@ -26,7 +26,7 @@ def cloud(federation, monkeypatch):
     monkeypatch.setattr("edgetrain.sdk.cloud.federation.connect", lambda _: made)
     monkeypatch.setattr("edgetrain.sdk.cloud.connection.Connection.client", lambda *_: cloud.table)
     monkeypatch.setattr(acting, "StepFunctionsExecutions", lambda *_: cloud.executions)
-    monkeypatch.setattr(acting, "invoke_tick", lambda *_: run_schedules(cloud.edge, {}, cloud.now))
+    monkeypatch.setattr(acting, "invoke_tick", lambda _, __, event: run_schedules(cloud.edge, event, cloud.now))
     monkeypatch.setattr(setting, "prepare_job", lambda _, task, __: task)
     for module in (acting, setting):
         monkeypatch.setattr(module, "read_outputs", lambda _: OUTPUTS)
@@ -73,11 +73,15 @@ def test_stages_need_a_function_that_may_sign(schedule, monkeypatch):
 
 
 def test_an_attempt_now_is_shown_and_moves_no_regular_time(schedule, cloud, monkeypatch):
-    monkeypatch.setattr(acting.time, "sleep", lambda _: cloud.train(dollars=2))
+    monkeypatch.setattr(acting.time, "sleep", lambda _: cloud.finish(dollars=2))
     assert "03:00 UTC" in schedule(f"{WEEKLY} --at 3:00").stdout
     assert schedule(f"{WEEKLY} --stages 10,100 --now").stdout == (
-        "toy: promoted (version 2): as the run says. Its roll-out has started.\n"
+        "toy: in stages (version 2): accuracy is 0.9000, compared with 0.8000 for version 1: no worse. Both were measured on the "
+        "imported test set, with 100 examples. It goes live after the last stage of its roll-out.\n"
     )
+    schedule(f"{WEEKLY} --stages 10,100")
+    cloud.pass_stages()
+    cloud.promote()
     shown = schedule().stdout
     assert "03:00 UTC, and rolls out with --stages 10,100 --wait 1d.\nSpent: $2.00 of $5.00 this month." in shown
     assert "promoted (version 2)" in shown
@@ -107,13 +111,34 @@ def test_a_restore_pauses_it_until_it_is_run_or_set_again(schedule, cloud, monke
         warn_if_restored(tmp_path, lambda: acting.pause_schedules(Connection.embedded("http://127.0.0.1:1")))
 
     monkeypatch.setitem(OUTPUTS, "LedgerTable", "table")
-    monkeypatch.setattr(acting.time, "sleep", lambda _: cloud.train())
+    monkeypatch.setattr(acting.time, "sleep", lambda _: cloud.finish())
     cloud.set()
     (tmp_path / STAMP_TIME).write_text("0")
     start()
     assert (cloud.tick(), cloud.executions.known) == (None, {})
     assert "paused after a restore" in schedule().stdout
+    assert "paused after a restore" in cloud.monitoring.list_attention()[0].summary
     assert schedule(line).code == 0
     start()
     assert cloud.tick() is not None
     assert "paused" not in schedule().stdout
+
+
+@pytest.mark.parametrize("line", ["toy --now", WEEKLY])
+def test_a_halt_pauses_it_until_it_is_run_or_set_again(schedule, cloud, line):
+    cloud.set(rollout=PLAN)
+    cloud.tick()
+    cloud.finish()
+    cloud.halt()
+    assert "has just been paused" in schedule("toy --now").sentence
+    assert "paused, because the roll-out of version 2 has halted: its answers differ. To resume" in schedule().stdout
+    assert schedule(line).code == 0
+    cloud.tick()
+    assert (cloud.row.is_paused, cloud.monitoring.list_attention()) == (False, [])
+
+
+def test_removing_it_during_stages_leaves_the_promotion_to_the_user(schedule, cloud):
+    cloud.set(rollout=PLAN)
+    cloud.tick()
+    cloud.finish()
+    assert "models promote toy --version 2" in schedule("toy --remove").stderr

@@ -11,8 +11,9 @@ from edgetrain.sdk.cloud import setup
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.data.importing import _note_pretrained_coco
 from edgetrain.sdk.models import first_detectors, pretrained
-from edgetrain.sdk.models.registry import find_model, list_models, read_served_pointer
+from edgetrain.sdk.models.registry import find_model, list_models
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.storage.base import read_record
 from tests.helpers.cli.tiny_detr import WEIGHTS, hub
 from tests.helpers.fakes.sagemaker import Bucket, SageMaker

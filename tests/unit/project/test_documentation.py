@@ -26,8 +26,8 @@ SOURCES = [
     if path.suffix in {".py", ".ts", ".html"} and not {"tests", "node_modules"} & set(path.parts)
 ]
 ROOT_COMMAND = typer.main.get_command(app)
-#: A placeholder for a reader's own value: RUN, PATH_OF_THIS_CHECKOUT, {name}.
-PLACEHOLDER = re.compile(r"(^|=)(?:[A-Z][A-Z0-9_-]*|\{.*\})$")
+#: A placeholder for a reader's own value: RUN, PATH_OF_THIS_CHECKOUT, {name}, ${name}.
+PLACEHOLDER = re.compile(r"(^|=)(?:[A-Z][A-Z0-9_-]*|\$?\{.*\})$")
 FENCE = re.compile(r"^( *)```(\w*)\n(.*?)^ *```$", re.M | re.S)
 
 

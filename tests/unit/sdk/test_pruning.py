@@ -233,11 +233,15 @@ def test_a_promotion_in_progress_and_the_predecessor_of_an_earlier_releases_live
     monkeypatch.setattr(releases, "read_outputs", lambda _: {"PromotionArn": "arn"})
     monkeypatch.setattr(releases, "list_on_devices", lambda *_: ())
     monkeypatch.setattr(releases.StepFunctionsExecutions, "list_running", lambda _: running)
-    scheduled = [SimpleNamespace(current=one) for one in (None, SimpleNamespace(id="a", version=6, live_version=1))]
+    scheduled = [
+        SimpleNamespace(current=SimpleNamespace(id="a", version=6, live_version=1), release=None),
+        SimpleNamespace(current=None, release=SimpleNamespace(id="b", version=5, live_version=4)),
+    ]
     monkeypatch.setattr(releases.ScheduleStore, "schedules", lambda *_: scheduled)
     connection = SimpleNamespace(client=lambda _: Bucket(federation.models))
     found = dict(releases.list_released(connection, federation, "toy", [1, 2, 3, 5, 6]))
     assert found.pop(6) == found.pop(1) == "attempt a of its schedule uses it"
+    assert found.pop(4) == "attempt b of its schedule uses it"
     assert found == {2: "being promoted", 5: "live", 3: "the one before the live version"}
 
 

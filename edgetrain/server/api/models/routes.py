@@ -56,7 +56,7 @@ ROLL_OUT_MODEL: Final = Function(
         models=Objects(reads=(patterns.MODELS,), writes=(patterns.SIGNATURES,)),
         state_table=(
             Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
-            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES,)),
+            Rows(actions=("Query",), partitions=(row_keys.DYNAMO_DEVICES, row_keys.DYNAMO_SCHEDULES)),
         ),
     ),
     variables=(MODELS, STATE_TABLE, "PUBLISHER_KEY", "API_ROLLOUTS"),

@@ -19,6 +19,8 @@ GET_MONITORING: Final = Function(
         state_table=(
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_ATTENTION, patterns.DRIFT, patterns.EVALUATIONS)),
             Rows(actions=("Query",), partitions=(row_keys.DYNAMO_SCHEDULES, row_keys.dynamo_attempts("*"))),
+            Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
+            Rows(actions=("BatchGetItem",), partitions=(row_keys.dynamo_attempts("*"),)),
         ),
     ),
     variables=(MODELS, STATE_TABLE),

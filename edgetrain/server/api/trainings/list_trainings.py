@@ -46,7 +46,7 @@ class Trainings:
             deleted_at=find_deletion_time(self._runs, record.training_id),
             version=None if outcome is None else outcome.version,
             why=None if outcome is None else outcome.why,
-            input=record.input.model_dump(mode="json", exclude={"training_id"}),
+            input=record.input.model_dump(mode="json", exclude={"training_id", "release_terms"}),
             result=RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None,
             live_value=live.get(shown.name),
             verdict=None if scored is None else verdict_of(metrics, scored.quality, is_federated=False),

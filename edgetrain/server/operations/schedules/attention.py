@@ -1,39 +1,61 @@
-"""Show a task's schedules under *Needs attention* for as long as their last results call for it."""
+"""Show a task's schedules under *Needs attention* for as long as a pause or their last results call for it."""
 
+from collections.abc import Iterator
+from datetime import datetime
 from typing import Final
 
 from edgetrain.contracts.drift import Attention
-from edgetrain.contracts.schedules import Attempt, TaskSchedule
+from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.schedules import ScheduleStore
 
-#: The outcomes that need attention, the most urgent first.
+#: The outcomes that need attention.
 PROBLEMS: Final = {"failed": "has failed", "budget_spent": "has spent its budget", "needs_person": "needs a person"}
+SUBJECTS: Final = {
+    "retrain": "The schedule",
+    "evaluate": "The schedule that measures",
+    "deployed": "The schedule of `-c retrain`",
+}
 
 
-def choose_problem(before: Attempt | None, ended: Attempt) -> Attempt | None:
-    """Return a schedule's `problem` after an attempt. A version keeps waiting for a person while nothing is new."""
+def note_problem(schedule: TaskSchedule, ended: Attempt, now: datetime) -> TaskSchedule:
+    """Return a schedule with its `problem` after an attempt. A version keeps waiting for a person while nothing is new."""
+    before = schedule.problem
     if ended.outcome in PROBLEMS:
-        return ended
+        since = format_time(now)
+        if before is not None and before.outcome == ended.outcome:
+            since = schedule.problem_since or before.due_at
+        return schedule.model_copy(update={"problem": ended.replace(yardstick=None), "problem_since": since})
     is_waiting = before is not None and before.outcome == "needs_person" and before.version is not None
-    return before if ended.outcome == "skipped" or (ended.outcome == "nothing_new" and is_waiting) else None
+    if ended.outcome in ("skipped", "withdrawn") or (ended.outcome == "nothing_new" and is_waiting):
+        return schedule
+    return schedule.model_copy(update={"problem": None, "problem_since": None})
 
 
 def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, changed: TaskSchedule) -> None:
-    """Set or clear a task's row, by the problems of one schedule as it will be stored, and of the task's others."""
+    """Set or clear a task's row, by one schedule as it will be stored, and by the task's others.
+
+    The row names every finding. It begins with the newest of the most urgent ones, and has that one's `since`.
+    """
     rows = [changed, *(one for one in schedules.schedules(changed.task) if one.name != changed.name)]
-    problems = {str(one.problem.outcome): one.problem for one in rows if one.problem and not one.is_removed}
-    if (outcome := next((name for name in PROBLEMS if name in problems), None)) is None:
+    findings = [finding for one in rows if not one.is_removed for finding in _list_findings(one)]
+    if not findings:
         monitoring.clear_attention(changed.task, "schedule", None)
         return
-    worst = problems[outcome]
-    version = "" if worst.version is None else f" (version {worst.version})"
-    attention = Attention(
-        task=changed.task,
-        kind="schedule",
-        version=None,
-        since=worst.due_at,
-        is_alarming=outcome != "needs_person",
-        summary=f"The schedule {PROBLEMS[outcome]}{version}: {worst.why}.",
-    )
-    monitoring.set_attention(attention)
+    findings.sort(key=lambda one: (one.is_alarming, one.since, one.summary), reverse=True)
+    monitoring.set_attention(findings[0].model_copy(update={"summary": " ".join(one.summary for one in findings)}))
+
+
+def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
+    def describe(since: str, words: str, *, is_alarming: bool) -> Attention:
+        summary = f"{SUBJECTS[schedule.name]} {words}"
+        return Attention(
+            task=schedule.task, kind="schedule", version=None, since=since, is_alarming=is_alarming, summary=summary
+        )
+
+    if schedule.is_paused:
+        yield describe(schedule.paused_at or schedule.set_at, f"is {schedule.explain_pause()}", is_alarming=False)
+    if (problem := schedule.problem) is not None:
+        version = "" if problem.version is None else f" (version {problem.version})"
+        words = f"{PROBLEMS[str(problem.outcome)]}{version}: {problem.why}."
+        yield describe(schedule.problem_since or problem.due_at, words, is_alarming=problem.outcome != "needs_person")

@@ -1,17 +1,28 @@
 """Measure an attempt's version and the live one in runs without rounds, and decide whether it goes live."""
 
+from collections.abc import Sequence
+from dataclasses import replace
 from math import hypot
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.text.figures import format_decimal
-from edgetrain.contracts import Manifest, ReportedRound, RunInput
+from edgetrain.common.text.figures import counted, format_decimal
+from edgetrain.contracts import Manifest, ReportedRound, RunInput, TaskSpec
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import BASELINES, main_metric
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion
+from edgetrain.models.evaluation.trust import Candidate, decide_release
+from edgetrain.models.evaluation.verdicts import verdict_on
+from edgetrain.models.evaluation.yardsticks import raise_yardstick
 from edgetrain.models.inference.versions import explain_unusable
 from edgetrain.server.operations.schedules.budgets import estimate_evaluation
+from edgetrain.server.operations.schedules.evidence import (
+    count_reported_finds,
+    read_client_results,
+    read_terms,
+    read_yardstick,
+)
 from edgetrain.server.operations.schedules.places import WORDS, explain_missing_place, make_evaluation_input
 from edgetrain.server.operations.schedules.services import Stores, drive_execution, explain_failure, read_manifest
 from edgetrain.server.operations.schedules.training import end_failed
@@ -42,7 +53,7 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
     """Take the next step of the comparison. If the two results are not of the same examples, both are measured once more."""
     run = read_run_record(stores.runs, attempt.id).input
     if attempt.place is None:
-        return _conclude_unmeasured(attempt, new, explain_missing_place(run))
+        return _conclude(stores, schedule, attempt, new, _decide_unmeasured(attempt, explain_missing_place(run)))
     is_noisy = attempt.place == "sites" and run.example_privacy is not None
     # Each noisy measurement takes from the sites' budgets. Two masked sums of one version could differ by one owner's result.
     is_masked = attempt.place != "cloud" and run.secure_aggregation
@@ -51,8 +62,8 @@ def compare_with_live(stores: Stores, schedule: TaskSchedule, attempt: Attempt, 
         if isinstance(results, Attempt):
             return results
         if not isinstance(results, str):
-            return _conclude(attempt, new, _decide(stores, schedule, attempt, new, results))
-    return _conclude_unmeasured(attempt.replace(data_state=None), new, str(results))
+            return _conclude(stores, schedule, attempt, new, _decide(stores, schedule, attempt, new, results), results)
+    return _conclude(stores, schedule, attempt.replace(data_state=None), new, _decide_unmeasured(attempt, str(results)))
 
 
 def _measure_both(
@@ -104,6 +115,7 @@ def _decide(
         live = read_manifest(stores.models, attempt.task, attempt.live_version)
         if (measured_as := read_run_record(stores.runs, attempt.evaluations[-1]).measured_as) is not None:
             caveats += measured_as.caveats
+        caveats += [one for one in old.caveats if one not in caveats]
         value, other = new.metrics[metric], old.metrics[metric]
         scores = f"{metric} {format_decimal(value)} and {format_decimal(other)}"
         if new.examples < MIN_COMPARED_EXAMPLES:
@@ -126,22 +138,59 @@ def _leave_to_person(cause: str) -> Decision:
     return Decision(is_good_enough=False, why=f"it could not be judged, because {cause}", needs_person=True)
 
 
-def _conclude_unmeasured(attempt: Attempt, new: Manifest, cause: str) -> Attempt:
+def _decide_unmeasured(attempt: Attempt, cause: str) -> Decision:
     """Leave a version to a person, unless it would replace none."""
     if attempt.live_version is not None:
-        return _conclude(attempt, new, _leave_to_person(cause))
-    why = f"there was no live version. It was not measured, because {cause}"
-    return _conclude(attempt, new, Decision(is_good_enough=True, why=why))
+        return _leave_to_person(cause)
+    return Decision(is_good_enough=True, why=f"there was no live version. It was not measured, because {cause}")
 
 
-def _conclude(attempt: Attempt, new: Manifest, decision: Decision) -> Attempt:
+def _conclude(
+    stores: Stores,
+    schedule: TaskSchedule,
+    attempt: Attempt,
+    new: Manifest,
+    compared: Decision,
+    results: Sequence[ReportedRound] = (),
+) -> Attempt:
+    """Gather the evidence for `decide_release`, and return the attempt as that decides."""
+    run = read_run_record(stores.runs, attempt.id)
+    terms = read_terms(stores, schedule, attempt)
+    own = read_yardstick(stores, new, results[0] if results else None)
+    accepted_classes = None
+    if schedule.input.get("accept_interface_change"):
+        key = keys.model_file(new.task, new.version, keys.SPEC_FILE)
+        accepted_classes = read_record(stores.models, key, TaskSpec).labels
+    candidate = Candidate(own, compared, verdict_on(new), accepted_classes=accepted_classes)
+    if results:
+        candidate = replace(
+            candidate,
+            finds=count_reported_finds(results[0]),
+            live_finds=count_reported_finds(results[-1]),
+            by_client=read_client_results(stores, run, attempt, results[-1]),
+        )
+    decision = decide_release(candidate, terms)
+    attempt = attempt.explain(_describe_clients(run.input, own.training.clients))
+    usual = terms.earlier or terms.live
+    if schedule.has_devices and usual is not None and 0 < own.training.clients < usual.training.clients:
+        attempt = attempt.replace(data_state=None)  # the absent devices' data are still new
     if not decision.is_good_enough and not decision.needs_person:
         return attempt.end("worse", decision.why)
     if (unusable := explain_unusable(new)) is not None:  # only a person's machine runs a trainer's export
         return attempt.end("needs_person", f"{decision.why}. But {unusable}")
     if decision.needs_person:
         return attempt.end("needs_person", decision.explain(new.task, new.version))
-    return attempt.replace(phase="promoting").explain(decision.why)
+    phase = "rolling_out" if terms.has_stages else "promoting"
+    return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, own)).explain(decision.why)
+
+
+def _describe_clients(run: RunInput, clients: int) -> str:
+    """Return how many of the wanted devices or sites have trained in a usual round, if that is known."""
+    if not run.devices or not clients:
+        return ""
+    noun = "client" if run.functions else "site" if run.sites else "device"
+    wanted = run.functions + (len(run.sites) or run.device_goal or run.devices)
+    return f"it was trained by {clients:,} of {counted(max(wanted, clients), noun)}"
 
 
 def _read_result(stores: Stores, run_id: str) -> ReportedRound:

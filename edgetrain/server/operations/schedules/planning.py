@@ -11,6 +11,7 @@ from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInp
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
+from edgetrain.server.operations.schedules.allowance import Allowance
 from edgetrain.server.operations.schedules.places import choose_place, explain_unmeasurable, make_evaluation_input
 from edgetrain.server.operations.schedules.services import Stores, read_manifest
 from edgetrain.server.state.current_task import find_index, read_program
@@ -40,16 +41,17 @@ def make_attempt(schedule: TaskSchedule, due_at: str) -> Attempt:
 
 
 def plan_attempt(
-    stores: Stores, schedule: TaskSchedule, attempt: Attempt, earlier: list[Attempt], instance_type: str | None
+    stores: Stores, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance, instance_type: str | None
 ) -> Attempt:
     """Return the attempt with its input and what it reserves, or ended if it starts nothing.
 
-    `earlier` are the task's ended attempts, newest first. `instance_type` is the deployment's, for a central training.
+    `instance_type` is the deployment's, for a central training.
 
     Raises:
         PermanentError: the task, its data or the input cannot be used.
     """
-    entry = summarise_schedule(schedule, earlier, datetime.fromisoformat(attempt.due_at))
+    totals = stores.schedules.ended.read_totals(schedule.task)
+    entry = summarise_schedule(schedule, totals, datetime.fromisoformat(attempt.due_at))
     attempt = attempt.replace(live_version=find_live_version(stores.models, stores.devices, schedule.task))
     if schedule.name == "deployed":
         return attempt.replace(input=schedule.input)
@@ -62,8 +64,10 @@ def plan_attempt(
             f"a new version would replace version {running} on the devices, but be compared with version "
             f"{attempt.live_version}: run `edgetrain models promote {attempt.task} --version {running}`",
         )
-    attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt))
-    last = next((one for one in earlier if one.schedule == schedule.name and one.version is not None), None)
+    attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt, allowance))
+    own = totals.get(schedule.name)
+    earlier = stores.schedules.ended.read(schedule.task, (own.trained, own.priced))
+    last = next((one for one in earlier if one.version is not None), None)
     if last is not None and attempt.data_state is not None and last.data_state == attempt.data_state:
         return attempt.end("nothing_new", f"data, task and options are those that trained version {last.version}")
     if instance_type is not None:
@@ -71,7 +75,7 @@ def plan_attempt(
     return _plan_run(stores, entry, attempt, [one for one in earlier if one.due_at >= schedule.set_at])
 
 
-def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
+def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance) -> str | None:
     """Return a hash of all that the schedule would train with, or None if only owners or StartTraining know a part of it."""
     if schedule.input.get("sites") or schedule.input.get("min_feedback"):
         return None
@@ -79,6 +83,7 @@ def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str 
     if schedule.has_devices:
         since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds or 0, 86_400)
         devices = [*stores.tickets.all_checked_in(schedule.task)]
+        allowance.rows += len(devices)
         changes = sorted((one.client, one.data_changed_at) for one in devices if one.data_changed_at is not None)
         if not changes or any(one.data_changed_at is None and one.seen_at > since for one in devices):
             return None
@@ -99,14 +104,14 @@ def choose_base(
     if live is None:
         return anew, ""
     if named is None and spec is not None and spec.learner is not None:
-        return anew, f"The learner {spec.learner.name} has started anew, on all data"
+        return anew, f"The learner {spec.learner.name} has started anew"
     if all(file.name != keys.WEIGHTS_FILE for file in read_manifest(models, given["task"], live).files):
         return anew, f"Version {live} has no weights to start from"
     return {**anew, "base_version": live}, ""
 
 
 def _is_only_rolled_out(stores: Stores, attempt: Attempt) -> bool:
-    """Return whether the live version was never promoted, so that runs and trainings would not compare with it."""
+    """Return whether the live version was never promoted, so that a central training would not compare with it."""
     served = find_live(stores.models, attempt.task)
     return attempt.live_version is not None and (served is None or served.version != attempt.live_version)
 
@@ -119,17 +124,16 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     given.setdefault("seed", int(attempt.id[-8:], 16))
     run = parse_input(given)
     place = choose_place(run, index, spec, stores.sites)
-    given["promote"] = place == "cloud" and spec.has_model_file and not _is_only_rolled_out(stores, attempt)
+    given["promote"] = False
     if place == "devices":  # otherwise they might train on their test examples
         given["device_metrics"] = True
-    if not given["promote"]:
-        given.pop("accept_interface_change", None)
+    given.pop("accept_interface_change", None)
     defaults, _ = choose_defaults(run, spec, index, None, has_site_budgets=False)
     run = run.fitted_to(len(index.clients), defaults)
     a_round = next((one.round_dollars for one in alike if one.round_dollars), None)
     a_round = a_round or budgets.estimate_round(run, spec.model_bytes)
     beside = budgets.estimate_overhead(run)
-    if place is not None and not given["promote"]:
+    if place is not None:
         beside += 2 * budgets.estimate_evaluation(parse_input(make_evaluation_input(run, place, 1)))
     epsilon = budgets.get_epsilon(run)
     # Half of a private run would waste its epsilon.

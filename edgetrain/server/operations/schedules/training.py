@@ -1,14 +1,18 @@
 """Follow an attempt's run or central training, and charge what it has cost."""
 
+import json
 from datetime import datetime
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
-from edgetrain.contracts.schedules import Attempt
+from edgetrain.contracts import DataIndex, EvaluatedRound, RunRow, ScoredModel, TrainingOutcome, TrainingRecord
+from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.contracts.sites.answers import REFUSALS
 from edgetrain.errors import PrivacyBudgetSpent
+from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick, raise_yardstick
 from edgetrain.server.operations.schedules import budgets
+from edgetrain.server.operations.schedules.evidence import read_terms
+from edgetrain.server.operations.schedules.releasing import end_overtaken, note_promotion
 from edgetrain.server.operations.schedules.services import CentralServices, Stores, drive_execution, explain_failure
 from edgetrain.server.reports import prices
 from edgetrain.server.state.run_history import find_row, read_run_record
@@ -37,8 +41,8 @@ def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
     attempt = attempt.replace(version=row.model_version)
     if row.promotion is None:
         return attempt.replace(phase="comparing")
-    if row.promotion.is_promoted:
-        return attempt.replace(phase="rolling_out").explain(row.promotion.why)
+    if row.promotion.is_promoted:  # an earlier release has started the run with `promote`
+        return note_promotion(stores, attempt.explain(row.promotion.why))
     return attempt.end(row.promotion.obstacle or "worse", row.promotion.why)
 
 
@@ -60,10 +64,14 @@ def _charge_run(stores: Stores, attempt: Attempt, row: RunRow, execution: Execut
     return attempt
 
 
-def follow_training(services: CentralServices, attempt: Attempt) -> Attempt:
-    """Start the attempt's central training, which compares and promotes by itself. Once it has ended, return the next phase."""
-    runs = services.stores.runs
-    if (execution := drive_execution(services.stores.executions, attempt.id, attempt.input)) is None:
+def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: Attempt) -> Attempt:
+    """Start the attempt's central training, which decides by the schedule's terms. Once it has ended, return the next phase."""
+    stores = services.stores
+    runs = stores.runs
+    if (execution := stores.executions.named(attempt.id)) is None:
+        given = {**attempt.input, "release_terms": read_terms(stores, schedule, attempt).model_dump(mode="json")}
+        stores.executions.start(attempt.id, json.dumps(given))
+    if execution is None or execution.status == "RUNNING":
         return attempt
     record = find_record(runs, keys.training_file(attempt.id, keys.TRAINING_FILE), TrainingRecord)
     attempt = attempt.replace(dollars=0 if record is None else _price_training(services, record, execution))
@@ -75,8 +83,16 @@ def follow_training(services: CentralServices, attempt: Attempt) -> Attempt:
     outcome = read_record(runs, keys.training_file(attempt.id, keys.OUTCOME_FILE), TrainingOutcome)
     scored = read_record(runs, keys.training_file(attempt.id, keys.SCORED_FILE), ScoredModel)
     attempt = attempt.replace(version=outcome.version)
+    if (terms := record.input.release_terms) is not None:
+        if scored.live_version not in (None, terms.live_version):
+            return end_overtaken(attempt, f"version {scored.live_version} went live meanwhile")
+        index = read_record(stores.data, keys.dataset_index(record.task, record.dataset_id), DataIndex)
+        own = make_yardstick(scored.metrics, scored.quality, count_imported(index))
+        attempt = attempt.replace(yardstick=raise_yardstick(terms, own))
+        if scored.is_good_enough and terms.has_stages:
+            return attempt.replace(phase="rolling_out").explain(scored.why)
     if outcome.status == "PROMOTED":
-        return attempt.replace(phase="rolling_out").explain(scored.why)
+        return note_promotion(stores, attempt.explain(scored.why))
     if scored.is_good_enough:  # its endpoint has refused it
         return attempt.end("failed", outcome.why)
     return attempt.end("needs_person" if scored.needs_person else "worse", outcome.why)

@@ -182,7 +182,9 @@ def _costs(facts: TrainingFacts, cost: Cost) -> str:
 
 def settings(facts: TrainingFacts) -> Markup:
     """Build the section with the input and all defaults."""
-    return section("settings", "Settings", facts_list(pairs(facts.record.input.model_dump(mode="json"))))
+    return section(
+        "settings", "Settings", facts_list(pairs(facts.record.input.model_dump(mode="json", exclude={"release_terms"})))
+    )
 
 
 def lineage(facts: TrainingFacts) -> Markup:
@@ -230,7 +232,7 @@ def lineage(facts: TrainingFacts) -> Markup:
 def again(facts: TrainingFacts) -> Markup:
     """Build the section about repeating the training."""
     record = facts.record
-    typed = train_command(record.input, record.defaults)
+    typed = train_command(record.input.model_copy(update={"release_terms": None}), record.defaults)
     return section(
         "again",
         "Reproduce",

@@ -11,6 +11,7 @@ from edgetrain.server.state.fleet.codes import Codes
 from edgetrain.server.state.fleet.device_names import DeviceNames
 from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.fleet.pollers import Pollers
+from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.storage.rows import TableRows
 
 
@@ -30,6 +31,11 @@ class DeviceStore(Protocol):
     @property
     def monitoring(self) -> MonitoringStore:
         """Return the counts of devices and the endpoint, and what has followed from them."""
+        ...
+
+    @property
+    def schedules(self) -> ScheduleStore:
+        """Return the schedules, which follow the roll-outs."""
         ...
 
     def add_device(self, row: DeviceRow) -> bool:
@@ -120,6 +126,7 @@ class DynamoDevices:
         self.names = DeviceNames(rows)
         self.codes = Codes(rows)
         self.monitoring = MonitoringStore(rows)
+        self.schedules = ScheduleStore(rows)
         self.pollers = Pollers(rows)
 
     def add_device(self, row: DeviceRow) -> bool:

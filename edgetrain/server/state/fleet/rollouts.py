@@ -27,6 +27,7 @@ from edgetrain.models.inference.versions import add_attached_files, add_attached
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
 from edgetrain.server.state.fleet.devices import DeviceStore, list_enrolled_ids
 from edgetrain.server.state.fleet.publisher import Publisher
+from edgetrain.server.state.rejections import warn_if_still_served
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.storage.base import ObjectStore, find_record, read_record, read_verified
 
@@ -130,13 +131,16 @@ class Rollouts:
                     f"{current.ordered.version}: check it, and try again"
                 )
             previous = None if current is None else current.ordered.previous
-            if previous is None:
+            if current is None or previous is None:
                 raise UsageError(
                     f"task {task!r} has no previous roll-out to return to: roll out the version that you want"
                 )
-            return _mark_needs(self._sign_order(current, task, previous, None, 100), current, None)
+            rollback = _mark_needs(self._sign_order(current, task, previous, None, 100), current, None)
+            return rollback.model_copy(update={"rolled_back": current.ordered.version})
 
-        done = RolloutDocument.of(self.devices.change_rollout(task, changed))
+        schedules = self.devices.schedules.schedules(task)
+        stored = self.devices.change_rollout(task, changed)
+        done = RolloutDocument.of(stored, warn_if_still_served(self.models, schedules, stored))
         manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
         if manifest is None:
             return done

@@ -254,3 +254,22 @@ def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_o
         with pytest.raises(InvalidRunInput, match=r"have a privacy budget .* in place of central training"):
             step()
     assert not list(central.stores.models.keys("models/"))
+
+
+@pytest.mark.parametrize(
+    ("terms", "is_promoted", "words"),
+    [
+        ({"live_version": 1}, True, "within the margin"),
+        ({"live_version": 1, "has_stages": True}, False, "after the last stage"),
+        ({"live_version": 1, "earlier": {"training": {"clients": 99}}}, False, "learned from 99 clients"),
+        ({"live_version": 7}, False, "version 1 went live during the schedule's attempt"),
+    ],
+)
+def test_a_schedules_training_goes_live_only_on_its_terms(central, models, terms, is_promoted, words):
+    trained(central, models["trained"])
+    registered(central)
+    make_live(central)
+    trained(central, models["trained"], "second", release_terms=terms)
+    version = registered(central, "second")
+    assert version.is_good_enough == is_promoted
+    assert words in version.why

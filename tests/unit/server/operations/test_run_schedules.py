@@ -3,29 +3,28 @@
 from dataclasses import replace
 from datetime import timedelta
 from types import SimpleNamespace
+from unittest.mock import ANY, Mock
 
 import pytest
 
 from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
-from edgetrain.contracts.devices import StagePlan
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import TransientError
 from edgetrain.server.operations.run_schedules import run_schedules
 from edgetrain.server.operations.schedules.planning import choose_base
 from edgetrain.server.operations.schedules.services import CentralServices
 from edgetrain.server.state.central.jobs import JobUsage
+from edgetrain.server.state.current_task import read_index
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import ARN
-from tests.helpers.fakes.schedules import DAY, SERVED_SPEC, Scheduled
+from tests.helpers.fakes.schedules import DAY, DEVICES, PLAN, SERVED_SPEC, Scheduled
 from tests.helpers.rounds.federation import put_data, put_program
 
-DEVICES = {"cohort": {"lambda": 0, "device": 2}}
 PRIVATE = {"rounds": 2, "privacy": {"epsilon": 0.1}}
-PLAN = StagePlan(percents=(10, 100), wait_seconds=60)
 
 
 @pytest.fixture
@@ -35,6 +34,15 @@ def cloud():
 
 def list_attention(cloud):
     return [row.is_alarming for row in cloud.monitoring.list_attention()]
+
+
+def begin_as_earlier_release(cloud):
+    """Start a run that promotes by itself."""
+    cloud.set(rollout=PLAN)
+    begun = cloud.tick()
+    cloud.executions.known.clear()
+    cloud.schedules.replace(cloud.row, current=begun.replace(input=begun.input | {"promote": True}))
+    cloud.tick()
 
 
 def change_task(cloud):
@@ -47,11 +55,11 @@ def test_it_trains_from_the_live_version_whenever_something_is_new(cloud):
     assert cloud.tick(-DAY) is None
     first = cloud.tick(DAY).input
     assert (first["base_version"], cloud.running()[1]) == (1, first)
-    assert (cloud.train().outcome, cloud.devices.rollout("toy")) == ("promoted", None)
+    assert (cloud.finish().outcome, cloud.devices.rollout("toy")) == ("promoted", None)
     assert [cloud.tick(DAY).outcome for _ in range(2)] == ["nothing_new"] * 2
     change_task(cloud)
     second = cloud.tick(DAY).input
-    assert (second["base_version"], len(cloud.executions.known), list_attention(cloud)) == (3, 2, [])
+    assert (second["base_version"], len(cloud.executions.known), list_attention(cloud)) == (3, 4, [])
     assert second["seed"] != first["seed"]
 
 
@@ -59,7 +67,7 @@ def test_missed_times_give_one_attempt_and_a_time_during_it_is_skipped(cloud):
     cloud.set()
     assert cloud.tick(3.5 * DAY).due_at.startswith("2026-03-05T03:00")
     cloud.tick(DAY)
-    cloud.train()
+    cloud.finish()
     (entry,) = cloud.schedules.entries(cloud.now)
     assert [one.outcome for one in entry.attempts] == ["skipped", "promoted"]
     assert entry.schedule.next_at.startswith("2026-03-07T03:00")
@@ -67,16 +75,16 @@ def test_missed_times_give_one_attempt_and_a_time_during_it_is_skipped(cloud):
 
 def test_a_tick_with_an_outdated_row_changes_nothing(cloud, monkeypatch):
     cloud.set()
-    due = cloud.schedules.schedules()
+    due = cloud.schedules.read_unparsed()
     cloud.tick()
-    training = cloud.schedules.schedules()
-    cloud.train()
+    training = cloud.schedules.read_unparsed()
+    cloud.finish()
     before = cloud.schedules.entries(cloud.now)
     for rows in (due, training):
         with monkeypatch.context() as patch:
-            patch.setattr(type(cloud.schedules), "schedules", lambda *_, rows=rows: rows)
+            patch.setattr(type(cloud.schedules), "read_unparsed", lambda *_, rows=rows: rows)
             run_schedules(cloud.edge, {}, cloud.now)
-    assert (cloud.schedules.entries(cloud.now), len(cloud.executions.known)) == (before, 1)
+    assert (cloud.schedules.entries(cloud.now), len(cloud.executions.known)) == (before, 3)
 
 
 def test_an_error_stops_no_other_task_and_is_tried_again(cloud):
@@ -88,22 +96,23 @@ def test_an_error_stops_no_other_task_and_is_tried_again(cloud):
     cloud.executions.on_start = fail
     with pytest.raises(TransientError):
         cloud.tick()
+    cloud.executions.on_start = None
     assert "no training program" in cloud.schedules.attempts("unbuilt")[0].why
-    assert cloud.train().outcome == "promoted"
+    assert cloud.finish().outcome == "promoted"
 
 
 def test_a_run_gets_the_rest_of_the_month_and_the_next_month_goes_on(cloud):
     cloud.set()
     cloud.tick()
-    assert cloud.train(dollars=3).dollars == pytest.approx(3, abs=0.001)
+    assert cloud.finish(dollars=3).dollars == pytest.approx(3.0017, abs=0.0001), "with two evaluations"
     change_task(cloud)
-    assert 1.999 < cloud.tick(DAY).input["budget_dollars"] < 2
-    assert "after 6 of 10 rounds" in cloud.train(dollars=1.8, done=6).why
+    assert 1.996 < cloud.tick(DAY).input["budget_dollars"] < 1.997
+    assert "after 6 of 10 rounds" in cloud.finish(dollars=1.8, done=6).why
     spent = cloud.tick(DAY)
     assert (spent.outcome, spent.dollars, list_attention(cloud)) == ("budget_spent", 0, [True])
     assert spent.why.startswith("$4.80 of this month's $5.00 are spent, and an attempt needs at least $0.30")
-    assert cloud.tick(30 * DAY).input["budget_dollars"] > 4.999
-    assert (cloud.train().outcome, list_attention(cloud)) == ("promoted", [])
+    assert 4.998 < cloud.tick(30 * DAY).input["budget_dollars"] < 4.999
+    assert (cloud.finish().outcome, list_attention(cloud)) == ("promoted", [])
 
 
 def test_epsilon_is_charged_for_failed_runs_and_never_renews(cloud):
@@ -131,9 +140,8 @@ def test_a_run_that_another_budget_refuses_spends_no_epsilon(cloud, has_started)
 
 
 @pytest.mark.parametrize(("obstacle", "attention"), [(None, []), ("needs_person", [False]), ("failed", [True])])
-def test_a_version_that_its_run_holds_back_is_not_rolled_out(cloud, obstacle, attention):
-    cloud.set(rollout=PLAN)
-    cloud.tick()
+def test_a_version_that_an_earlier_run_holds_back_is_not_rolled_out(cloud, obstacle, attention):
+    begin_as_earlier_release(cloud)
     assert cloud.train(is_promoted=False, obstacle=obstacle).outcome == (obstacle or "worse")
     assert cloud.tick(DAY).outcome == (None if obstacle == "failed" else "nothing_new")
     assert (cloud.devices.rollout("toy"), list_attention(cloud)) == (None, attention)
@@ -142,7 +150,7 @@ def test_a_version_that_its_run_holds_back_is_not_rolled_out(cloud, obstacle, at
 def test_attention_ends_when_a_person_has_promoted_the_version(cloud):
     cloud.set()
     cloud.tick()
-    version = cloud.train(is_promoted=False, obstacle="needs_person").version
+    version = cloud.finish(model=keys.TRAINER_FILE).version
     assert list_attention(cloud) == [False]
     cloud.serve(version)
     cloud.tick()
@@ -157,11 +165,14 @@ def test_the_same_devices_measure_both_versions_before_the_roll_out(cloud):
     cloud.measure(0.9)
     assert cloud.running()[1].items() >= {"base_version": 1, "same_devices_as": f"{name}-new"}.items()
     cloud.measure(0.9)
+    assert cloud.tick(DAY).why == "the roll-out of version 2 has not passed all its stages"
+    cloud.pass_stages()
     assert cloud.promotions.inputs[ARN + name]["before"] == cloud.models.get(keys.served_pointer("toy")).decode()
-    done, rollout = cloud.promote(), cloud.devices.rollout("toy")
+    cloud.promote()
+    done = cloud.schedules.attempts("toy")[-1]
+    rollout = cloud.devices.rollout("toy")
     assert (done.outcome, done.rollout, rollout.ordered.version, rollout.stages.plan) == ("promoted", 1, 2, PLAN)
     assert 0.011 < done.dollars < 0.012
-    assert cloud.tick(DAY).why == "the roll-out of version 2 has not passed all its stages"
 
 
 @pytest.mark.parametrize(
@@ -236,14 +247,18 @@ def test_what_a_person_releases_meanwhile_stays(cloud):
     cloud.set(rollout=PLAN)
     cloud.tick(DAY + timedelta(minutes=1))
     cloud.rollouts.roll_out(cloud.versions[0], 100)
-    assert (cloud.train().outcome, cloud.devices.rollout("toy").ordered.version) == ("promoted", 1)
+    assert (cloud.finish().outcome, cloud.devices.rollout("toy").ordered.version, cloud.served) == (
+        "needs_person",
+        1,
+        3,
+    )
 
 
 def test_a_row_alone_gets_nothing_signed(cloud):
     cloud.set()
     cloud.schedules.replace(*cloud.schedules.schedules(), rollout=PLAN)
     cloud.tick()
-    assert (cloud.train().outcome, cloud.devices.rollout("toy")) == ("failed", None)
+    assert (cloud.finish().outcome, cloud.devices.rollout("toy")) == ("failed", None)
 
 
 def test_a_trainers_version_is_compared_and_left_to_a_person(cloud):
@@ -275,7 +290,7 @@ def test_devices_say_whether_their_data_are_new_and_are_told_when_to_wake(cloud)
         check_in(client, changed_at)
         assert cloud.tick(DAY).outcome == (None if is_new else "nothing_new")
         if is_new:
-            cloud.train()
+            cloud.finish()
         (awake,) = cloud.rows.all(row_keys.DYNAMO_APPOINTMENTS, Appointment)
         assert awake.begins_at == (cloud.now + DAY).timestamp() - 120
 
@@ -342,21 +357,32 @@ def test_a_central_job_gets_the_time_that_is_left_and_the_other_function_rolls_o
     cloud.set(architecture="central", monthly_dollars=0.46, rollout=PLAN)
     assert cloud.tick() is None
     name = cloud.tick(services=central).id
-    assert cloud.running()[1] == {"task": "toy", "margin": 0, "base_version": 1, "max_seconds": 2 * 3600 - 1800}
+    given = cloud.running()[1]
+    training = TrainingInput(**given)
+    assert given.pop("release_terms").items() >= {"live_version": 1, "has_stages": True}.items()
+    assert given == {"task": "toy", "margin": 0, "base_version": 1, "max_seconds": 2 * 3600 - 1800}
     texts = dict.fromkeys(("task", "dataset_id", "job_name", "execution_arn", "created_at", "code_version"), "toy")
-    scores = {"metrics": {}, "live_version": 1, "live_metrics": {}, "is_good_enough": True, "why": "no worse"}
+    texts["dataset_id"] = read_index(cloud.data, "toy").dataset_id
+    scores = {
+        "metrics": {"accuracy": 0.9},
+        "live_version": 1,
+        "live_metrics": {},
+        "is_good_enough": True,
+        "why": "no worse",
+    }
     for file, record in {
-        keys.TRAINING_FILE: TrainingRecord(training_id=name, input=TrainingInput(task="toy"), **texts),
+        keys.TRAINING_FILE: TrainingRecord(training_id=name, input=training, **texts),
         keys.SCORED_FILE: ScoredModel(training_id=name, **scores),
-        keys.OUTCOME_FILE: TrainingOutcome(training_id=name, status="PROMOTED", version=2, why="", ended_at=""),
+        keys.OUTCOME_FILE: TrainingOutcome(training_id=name, status="REJECTED", version=2, why="", ended_at=""),
     }.items():
         write_record(cloud.runs, keys.training_file(name, file), record)
-    cloud.serve(cloud.publish().version)
+    cloud.publish()
     assert cloud.end().phase == "training"
     assert cloud.tick(services=central).phase == "rolling_out"
     done = cloud.tick()
-    assert (done.outcome, done.rollout, done.dollars) == ("promoted", 1, pytest.approx(1.5 * 0.23))
-    cloud.rollouts.roll_out(cloud.versions[1], 100)
+    assert (done.outcome, done.rollout, done.dollars) == ("in_stages", 1, pytest.approx(1.5 * 0.23))
+    cloud.pass_stages()
+    assert (cloud.promote().outcome, cloud.row.yardsticks["2"].metrics) == ("promoted", {"accuracy": 0.9})
     change_task(cloud)
     assert cloud.tick(DAY, central).outcome == "budget_spent"
 
@@ -366,9 +392,101 @@ def test_the_setting_keeps_its_input_and_a_second_delivery_starts_nothing(cloud,
     deployed = replace(central, deployed_input=given)
     assert (cloud.tick(services=deployed), len(cloud.schedules.schedules())) == (None, 1)
     cloud.tick(services=deployed, time=time)
-    assert cloud.running()[1] == given
+    assert cloud.running()[1] == given | {"release_terms": ANY}
     cloud.end()
     cloud.tick(services=deployed, time=time)
     assert [one.outcome for one in cloud.schedules.attempts("toy")] == ["nothing_new"]
     cloud.tick(services=central)
     assert (cloud.schedules.schedules(), len(cloud.executions.known)) == ([], 1)
+
+
+def test_a_time_of_the_setting_survives_a_failed_call_and_starts_once(cloud, central, monkeypatch):
+    deployed = replace(central, deployed_input={"task": "toy", "min_feedback": 50})
+    time = "2026-03-02T03:00:00Z"
+    with monkeypatch.context() as patch:
+        patch.setattr(cloud.table, "put_item", Mock(side_effect=TransientError("throttled")))
+        with pytest.raises(TransientError):
+            cloud.tick(services=deployed, time=time)
+    for _ in range(2):
+        cloud.tick(timedelta(minutes=5), deployed, time=time)
+    assert (len(cloud.executions.known), cloud.schedules.attempts("toy")) == (1, [])
+
+
+def test_a_halt_undoes_the_promotion_of_a_run_that_an_earlier_release_began(cloud):
+    begin_as_earlier_release(cloud)
+    assert (cloud.train().outcome, cloud.served) == ("promoted", 2)
+    cloud.halt()
+    cloud.tick()
+    assert (cloud.promote().outcome, cloud.served) == ("withdrawn", 1)
+
+
+def test_a_repeated_problem_keeps_its_start_and_hides_no_newer_one(cloud):
+    def fail(after, cause):
+        cloud.tick(after)
+        cloud.end("FAILED", "QuorumNotReached", cause)
+        return cloud.monitoring.list_attention()[0]
+
+    cloud.set()
+    first = fail(DAY, "too few trained")
+    assert fail(DAY, "too few trained").since == first.since
+    cloud.set({"rounds": 0}, purpose="evaluate")
+    both = fail(DAY / 2, "none measured")
+    assert both.since > first.since
+    assert both.summary.index("none measured") < both.summary.index("too few trained")
+
+
+@pytest.mark.parametrize("given", [{}, DEVICES, {"sites": ["north", "south"]}])
+def test_small_losses_add_up_to_a_question_and_a_persons_promotion_answers_it(cloud, given):
+    def retrain(accuracy):
+        change_task(cloud)
+        cloud.tick(DAY)
+        return cloud.finish(accuracy)
+
+    cloud.join("north")
+    cloud.join("south")
+    cloud.set(given)
+    *_, held = attempts = [retrain(accuracy) for accuracy in (0.95, 0.85, 0.75, 0.65)]
+    assert [one.outcome for one in attempts] == ["promoted"] * 3 + ["needs_person"]
+    assert "accuracy of 65.0 % is clearly worse than the 85.0 % that earlier versions had" in held.why
+    cloud.serve(held.version)
+    assert retrain(0.64).outcome == "promoted"
+
+
+def test_a_version_without_a_device_waits_and_is_trained_again_with_it(cloud):
+    cloud.tickets.check_ins["toy", "a"] = CheckIn.model_construct(client="a", data_changed_at=1)
+    cloud.set({"cohort": {"lambda": 0, "device": 3}})
+    cloud.tick()
+    cloud.finish(clients=3)
+    change_task(cloud)
+    cloud.tick(DAY)
+    held = cloud.finish(clients=2)
+    assert (held.outcome, cloud.served) == ("needs_person", 2)
+    assert "2 of 3 devices" in held.why
+    cloud.tick(DAY)
+    assert (cloud.finish(clients=3).outcome, list_attention(cloud)) == ("promoted", [])
+
+
+@pytest.mark.parametrize("hidden_by", [None, "masks", "private version"])
+def test_the_site_whose_labels_disagree_is_named_unless_its_result_is_secret(cloud, hidden_by):
+    sites = {"north": 0.9, "south": 0.2, "west": 0.85}
+    for site in sites:
+        cloud.join(site)
+    cloud.serve(cloud.publish(metrics={"accuracy": 0.9}).version)
+    cloud.set({"sites": [*sites]})
+    cloud.tick()
+    name = cloud.train(accuracy=0.7).id
+    cloud.measure(0.7)
+    clients = [{"client": site, "examples": 40, "metrics": {"accuracy": value}} for site, value in sites.items()]
+    cloud.report(cloud.start(), 0.65, clients=clients)
+    if hidden_by == "masks":
+        record = read_run_record(cloud.runs, name)
+        masked = record.model_copy(update={"input": record.input.model_copy(update={"secure_aggregation": True})})
+        cloud.runs.put(keys.run_record(name), masked.model_dump_json().encode())
+    elif hidden_by:
+        private = cloud.versions[1].model_copy(update={"lineage": {"epsilon": 1}})
+        cloud.models.put(keys.model_file("toy", 2, keys.MANIFEST_FILE), private.model_dump_json().encode())
+    held = cloud.end()
+    assert (held.outcome, [site for site in sites if site in held.why]) == (
+        "needs_person",
+        [] if hidden_by else ["south"],
+    )

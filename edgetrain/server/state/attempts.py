@@ -1,0 +1,145 @@
+"""The ended attempts of a task's schedules, and one row that sums them up, so that no reader needs them all (ADR 88)."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import reduce
+from typing import Final, Self
+
+from pydantic import Field
+
+from edgetrain.common import row_keys
+from edgetrain.contracts import Contract
+from edgetrain.contracts.schedules import Attempt, ScheduleName
+from edgetrain.storage.rows import TableRows
+
+#: The attempts in an entry.
+MAX_SHOWN_ATTEMPTS: Final = 20
+#: Far more than the paid attempts that can end while one call tries to charge another.
+MAX_REMEMBERED_CHARGES: Final = 20
+#: An attempt may be planned just after the end of the month in which it was due.
+KEPT_MONTHS: Final = 2
+PAGE_ATTEMPTS: Final = 1000
+
+
+class Totals(Contract):
+    """What one schedule has spent, and the sort keys of the attempts that are still read."""
+
+    dollars_by_month: dict[str, float] = Field(default_factory=dict)
+    epsilon: float = 0
+    newest: tuple[str, ...] = ()
+    #: The last attempt with a version, and the last with the price of a round.
+    trained: str = ""
+    priced: str = ""
+    #: The attempts that were charged last, and the newest of those that have left this list.
+    charged: tuple[str, ...] = ()
+    charged_before: str = ""
+
+    def add(self, attempt: Attempt) -> Self:
+        """Return the totals with an attempt. Adding a recent one again changes nothing."""
+        key = make_key(attempt)
+        keys = {
+            "newest": tuple(sorted({key, *self.newest}, reverse=True)[:MAX_SHOWN_ATTEMPTS]),
+            "trained": max(self.trained, key) if attempt.version else self.trained,
+            "priced": max(self.priced, key) if attempt.round_dollars else self.priced,
+        }
+        if key in self.charged or not (attempt.dollars or attempt.epsilon):
+            return self.model_copy(update=keys)
+        month = attempt.due_at[: len("2026-01")]
+        dollars = self.dollars_by_month | {month: self.dollars_by_month.get(month, 0) + attempt.dollars}
+        charged = (key, *self.charged)
+        spent = {
+            "dollars_by_month": dict(sorted(dollars.items())[-KEPT_MONTHS:]),
+            "epsilon": self.epsilon + attempt.epsilon,
+            "charged": charged[:MAX_REMEMBERED_CHARGES],
+            "charged_before": max((self.charged_before, *charged[MAX_REMEMBERED_CHARGES:])),
+        }
+        return self.model_copy(update={**keys, **spent})
+
+
+class TaskTotals(Contract):
+    """The state table's row with the totals of all schedules that a task has had."""
+
+    schedules: dict[ScheduleName, Totals] = Field(default_factory=dict)
+    #: Earlier releases kept no totals. Their attempts after this sort key are still to be added; None once all are.
+    unread_after: str | None = ""
+
+    def get(self, name: ScheduleName) -> Totals:
+        """Return the totals of one schedule."""
+        return self.schedules.get(name) or Totals()
+
+    def add(self, attempt: Attempt) -> Self:
+        """Return the row with an attempt."""
+        own = self.get(attempt.schedule).add(attempt)
+        return self.model_copy(update={"schedules": self.schedules | {attempt.schedule: own}})
+
+
+@dataclass(frozen=True)
+class AttemptStore:
+    """The ended attempts of one deployment."""
+
+    rows: TableRows
+
+    def add(self, attempt: Attempt, expires_at: float | None) -> None:
+        """Store an attempt and charge it. Repeating this, also after a failure halfway, charges it exactly once."""
+        while self.add_up_earlier(attempt.task):
+            pass
+        key = make_key(attempt)
+        is_new = self.rows.add(row_keys.dynamo_attempts(attempt.task), key, attempt, expires_at=expires_at)
+
+        def charge(stored: TaskTotals | None) -> TaskTotals:
+            totals = stored or TaskTotals(unread_after=None)
+            return totals.add(attempt) if is_new or key > totals.get(attempt.schedule).charged_before else totals
+
+        self.rows.change(row_keys.DYNAMO_ATTEMPT_TOTALS, attempt.task, TaskTotals, charge)
+
+    def revise(self, before: Attempt, after: Attempt) -> None:
+        """Give a stored attempt a later outcome, unless it no longer has the one `before`. Its charge stays."""
+
+        def change(stored: Attempt | None) -> Attempt:
+            if stored is not None and stored.outcome != before.outcome:
+                return stored
+            return after.replace(yardstick=None, ended_at=(stored or after).ended_at)
+
+        self.rows.change(row_keys.dynamo_attempts(after.task), make_key(after), Attempt, change)
+
+    def find(self, attempt: Attempt) -> Attempt | None:
+        """Return an attempt as it has ended, or None if it has not."""
+        return self.rows.get(row_keys.dynamo_attempts(attempt.task), make_key(attempt), Attempt)
+
+    def read(self, task: str, keys: Iterable[str]) -> list[Attempt]:
+        """Return the attempts with these sort keys, newest first. Empty keys and expired attempts are left out."""
+        wanted = [(row_keys.dynamo_attempts(task), key) for key in sorted({*keys}, reverse=True) if key]
+        return self.rows.get_many(wanted, Attempt)
+
+    def read_totals(self, task: str) -> TaskTotals:
+        """Return a task's totals. Until `add_up_earlier` is done, this reads the attempts that they lack."""
+        totals = self._read_row(task)
+        if totals.unread_after is None:
+            return totals
+        unread = self.rows.all(row_keys.dynamo_attempts(task), Attempt, after=totals.unread_after)
+        return reduce(TaskTotals.add, unread, totals)
+
+    def is_added_up(self, task: str) -> bool:
+        """Return whether a task's stored totals include all its attempts."""
+        return self._read_row(task).unread_after is None
+
+    def add_up_earlier(self, task: str) -> int:
+        """Add the next page of attempts from earlier releases to a task's totals. Return their number, which is 0 at the end."""
+        known = self._read_row(task)
+        if known.unread_after is None:
+            return 0
+        partition = row_keys.dynamo_attempts(task)
+        page, after = self.rows.page(partition, Attempt, limit=PAGE_ATTEMPTS, after=known.unread_after or None)
+        added = reduce(TaskTotals.add, page, known).model_copy(update={"unread_after": after})
+        self.rows.change(
+            row_keys.DYNAMO_ATTEMPT_TOTALS, task, TaskTotals, lambda row: row if row and row != known else added
+        )
+        return len(page)
+
+    def _read_row(self, task: str) -> TaskTotals:
+        return self.rows.get(row_keys.DYNAMO_ATTEMPT_TOTALS, task, TaskTotals) or TaskTotals()
+
+
+def make_key(attempt: Attempt) -> str:
+    """Return an attempt's sort key."""
+    return row_keys.dynamo_point(attempt.due_at, attempt.id)
