@@ -18,6 +18,7 @@ const ROLLOUT: Rollout = {
   halts_at: 1,
   stages: null,
   halt_reason: null,
+  still_served: null,
   notice: null,
   warning: null,
   comparison: null,

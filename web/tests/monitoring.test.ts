@@ -2,11 +2,14 @@
 
 import { expect, test } from "vitest";
 import { buildTimeAxis } from "../src/console/axes";
+import type { Rollout } from "../src/console/models/models";
 import { listPlots } from "../src/console/models/monitoring_view";
+import { explainPause } from "../src/console/models/schedules_view";
 import { parsePercents } from "../src/console/models/stages";
+import { stillServedWords } from "../src/console/models/words";
 import { formatDuration } from "../src/console/numbers";
 import { listSignals } from "../src/console/overview";
-import { Monitoring } from "../src/console/responses";
+import { Monitoring, type TaskSchedule } from "../src/console/responses";
 
 const NOON = new Date(2026, 2, 27, 12, 10).getTime();
 const HOUR = 3_600_000;
@@ -72,4 +75,16 @@ test("reads percentages as people type them, and nothing else", () => {
 
 test("does not round a duration", () => {
   expect([86_400, 129_600, 5400, 90].map(formatDuration)).toEqual(["1 day", "36 hours", "90 minutes", "90 seconds"]);
+});
+
+test("says why a schedule is paused, and how to resume it", () => {
+  const schedule = { task: "pumps", purpose: "retrain", pause_reason: "version 2 was rolled back." } as TaskSchedule;
+  expect(explainPause(schedule)).toMatch(/rolled back\. .*schedule pumps --now/);
+  expect(explainPause({ ...schedule, purpose: "evaluate", pause_reason: null })).toMatch(/restored.*--rounds 0 --now/);
+});
+
+test("gives the command if the API still serves a halted version", () => {
+  const halted = { task: "pumps", state: "HALTED", version: 2, previous_version: 1 } as Rollout;
+  const serving = (version: number) => stillServedWords(halted, { version, is_changing: false, is_deployed: true });
+  expect([serving(1), serving(2)]).toEqual(["", expect.stringContaining("models promote pumps --version 1")]);
 });

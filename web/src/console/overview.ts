@@ -6,7 +6,7 @@ import { type Child, make } from "../page/elements";
 import { Devices } from "./fleet/fleet";
 import { describeVersions } from "./fleet/words";
 import { type Model, Models, type Version } from "./models/models";
-import { linkToVersion, metricsOf, rolloutWords } from "./models/words";
+import { linkToVersion, metricsOf, rolloutWords, stillServedWords } from "./models/words";
 import { ago, keepNumbersWhole, measured, moment } from "./numbers";
 import { card, hint, link } from "./parts";
 import type { Attention } from "./responses";
@@ -76,8 +76,16 @@ export function findProblems(
   const newest = runs.filter((run) => run === runs.find(({ task }) => task === run.task));
   return [
     ...newest.filter(({ status }) => status === "FAILED" || status === "TIMED_OUT").map(lineOfRun),
-    ...models.flatMap(({ task, rollout }): Line[] =>
-      rollout?.state === "HALTED" ? [[linkTo("models", task), task, `On devices, ${rolloutWords(rollout)}.`]] : [],
+    ...models.flatMap(({ task, rollout, endpoint }): Line[] =>
+      rollout?.state === "HALTED"
+        ? [
+            [
+              linkTo("models", task),
+              task,
+              `On devices, ${rolloutWords(rollout)}${stillServedWords(rollout, endpoint)}.`,
+            ],
+          ]
+        : [],
     ),
     ...listWarnings(live, "It is live."),
   ];

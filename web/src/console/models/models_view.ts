@@ -186,7 +186,7 @@ class ModelView {
       setText(
         this.#status,
         withWarning(
-          `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask.`,
+          `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask. ${rollout.still_served ?? ""}`.trim(),
           rollout,
         ),
       );

@@ -1,15 +1,17 @@
 /** Shows a task's schedules, what they have spent, and the outcomes of their latest attempts. */
 
 import { linkTo } from "../../links";
-import type { Child } from "../../page/elements";
+import { type Child, make } from "../../page/elements";
 import { dollars, formatDuration, keepNumbersWhole, moment, plain } from "../numbers";
 import { badge, card, type Figure, figures, hint, link, type Tone } from "../parts";
-import type { Attempt, ScheduleEntry } from "../responses";
+import type { Attempt, ScheduleEntry, TaskSchedule } from "../responses";
 import { type Column, Table } from "../table";
 import { linkToVersion } from "./words";
 
 const OUTCOMES: Record<NonNullable<Attempt["outcome"]>, readonly [string, Tone]> = {
   promoted: ["promoted", "good"],
+  in_stages: ["in stages", "busy"],
+  withdrawn: ["withdrawn", "bad"],
   measured: ["measured", "plain"],
   worse: ["worse", "odd"],
   needs_person: ["needs a decision", "odd"],
@@ -27,12 +29,21 @@ export function drawSchedule(entry: ScheduleEntry): HTMLElement {
   return card(
     title,
     figures(listScheduleFigures(entry)),
+    schedule.is_paused && make("p", { className: "warning" }, keepNumbersWhole(explainPause(schedule))),
     table.element,
     attempts.length === 0 && hint("It has not been due yet."),
   );
 }
 
-/** Return when a schedule is due, what it has spent of its budgets, and what follows a promotion. */
+/** Say why a schedule is paused, and how to resume it. */
+export function explainPause({ task, purpose, pause_reason: reason }: TaskSchedule): string {
+  const why = reason ?? "the deployment was restored. Follow the runbook first.";
+  const choice = purpose === "evaluate" ? " --rounds 0" : "";
+  const command = `edgetrain schedule ${task}${choice} --now`;
+  return `It is paused, because ${why} To resume the schedule, run \`${command}\`.`;
+}
+
+/** Return when a schedule is due, what it has spent of its budgets, and the stages before a promotion. */
 export function listScheduleFigures({ schedule, month_dollars: spent, epsilon }: ScheduleEntry): readonly Figure[] {
   const { every_seconds: every, next_at: next, monthly_dollars: budget, total_epsilon: total, rollout } = schedule;
   const all: Figure[] = [
@@ -42,7 +53,7 @@ export function listScheduleFigures({ schedule, month_dollars: spent, epsilon }:
     ["this month", dollars(spent), budget === null ? "without a budget" : `of ${dollars(budget)}`],
   ];
   if (schedule.is_paused) {
-    all[0] = ["next", "paused", "after a restore, until it is set or run again"];
+    all[0] = ["next", "paused", "until it is set or run again"];
   }
   if (total !== null) {
     all.push(["epsilon", plain(epsilon), `of ${plain(total)} for all attempts`]);

@@ -17,12 +17,22 @@ export function modelFigures({ newest, versions, endpoint, rollout }: Model): re
     all.push([
       "devices",
       versionWords(rollout.state === "HALTED" ? rollout.previous_version : rollout.version),
-      rolloutWords(rollout),
+      rolloutWords(rollout) + stillServedWords(rollout, endpoint),
     ]);
   } else {
     all.push(["devices", "none", "nothing is rolled out"]);
   }
   return all;
+}
+
+/** Return what follows `rolloutWords` if the API serves a version that was halted; otherwise nothing. */
+export function stillServedWords(rollout: Rollout, endpoint: Model["endpoint"]): string {
+  if (rollout.state !== "HALTED" || endpoint?.version !== rollout.version) {
+    return "";
+  }
+  const previous = rollout.previous_version ?? "N";
+  const command = `edgetrain models promote ${rollout.task} --version ${previous}`;
+  return `. The API still serves it: to replace it, run \`${command}\``;
 }
 
 function versionWords(version: number | null): string {
