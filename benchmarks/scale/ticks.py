@@ -49,7 +49,7 @@ UNHEALTHY_EVERY: Final = 100
 #: The processor seconds that a tick and a page may take.
 MAX_TICK_SECONDS: Final = 20
 MAX_PAGE_SECONDS: Final = 2
-MAX_TICKS: Final = 30
+MAX_TICKS: Final = 60
 
 
 def make_counts() -> Counts:

@@ -6,12 +6,13 @@ lost, repeated or concurrent.
 
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from typing import Any
+from itertools import repeat
+from typing import Any, Final
 
 from edgetrain.contracts.schedules import Attempt, TaskSchedule, format_time
 from edgetrain.errors import PermanentError
+from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.failures import Failures
-from edgetrain.server.operations.schedules.allowance import ROLLOUT_ROWS, Allowance
 from edgetrain.server.operations.schedules.attention import note_problem, update_attention
 from edgetrain.server.operations.schedules.comparing import compare_with_live, follow_evaluation
 from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
@@ -20,6 +21,10 @@ from edgetrain.server.operations.schedules.releasing import is_served, promote_v
 from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores, read_manifest
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
 from edgetrain.server.state.live_version import find_live_version
+
+ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
+#: For one task's attempts that an earlier release has stored without totals.
+TOTALS_ALLOWANCE: Final = Allowance(processor_seconds=2, seconds=6)
 
 
 def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -> None:
@@ -34,10 +39,9 @@ def run_schedules(services: Services, event: Mapping[str, Any], now: datetime) -
         with failures.collect("-c retrain"):
             if _mirror_setting(services, schedules, event.get("time"), now):
                 schedules = services.stores.schedules.schedules()
-    allowance = Allowance()
-    for schedule in sorted(schedules, key=_find_start_of_wait):
+    for schedule in ALLOWANCE.take_shuffled(schedules):
         with failures.collect(schedule.task):
-            _run_schedule(services, schedule, allowance, now)
+            _run_schedule(services, schedule, now)
     failures.raise_first()
 
 
@@ -49,25 +53,21 @@ def _read_schedules(stores: Stores, task: str | None, failures: Failures) -> lis
     return schedules
 
 
-def _find_start_of_wait(schedule: TaskSchedule) -> str:
-    """Return the time by which schedules take turns, so that none waits for the allowance forever."""
-    return schedule.current.due_at if schedule.current else schedule.asked_at or schedule.next_at or ""
-
-
-def _run_schedule(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> None:
+def _run_schedule(services: Services, schedule: TaskSchedule, now: datetime) -> None:
     """Take a schedule's steps until it has to wait."""
     ended = services.stores.schedules.ended
+    pages = TOTALS_ALLOWANCE.take(repeat(True))
     while not ended.is_added_up(schedule.task):
-        if allowance.is_spent:
+        if not next(pages, False):
             return
-        allowance.rows += ended.add_up_earlier(schedule.task)
+        ended.add_up_earlier(schedule.task)
     row: TaskSchedule | None = schedule
     while row is not None and (row.is_removed or not row.is_restored):
         followed = _follow_rollout(services, row, now)
         if followed != row:
             row = _store(services.stores, row, followed)
         else:
-            row = _advance(services, row, allowance, now) or _claim(services, row, allowance, now)
+            row = _advance(services, row, now) or _claim(services, row, now)
 
 
 def _mirror_setting(
@@ -127,7 +127,7 @@ def _note_outcome(schedule: TaskSchedule, ended: Attempt, now: datetime) -> Task
     return schedule.model_copy(update={"release": ended}) if is_released else schedule
 
 
-def _advance(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> TaskSchedule | None:
+def _advance(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
     """Take one step of the current attempt. Return the changed row, or None if it has to wait or another tick was faster."""
     stores = services.stores
     store = stores.schedules
@@ -142,10 +142,6 @@ def _advance(services: Services, schedule: TaskSchedule, allowance: Allowance, n
         return _store(stores, schedule, idle)
     if schedule.next_architecture != services.architecture:
         return None
-    if attempt.phase == "rolling_out" and schedule.rollout is not None:
-        if allowance.is_spent:
-            return None
-        allowance.rows += ROLLOUT_ROWS
     try:
         stepped = _take_step(services, schedule, attempt)
     except PermanentError as error:
@@ -199,7 +195,7 @@ def _store(stores: Stores, schedule: TaskSchedule, changed: TaskSchedule) -> Tas
     return stores.schedules.replace(schedule, **dict(changed))
 
 
-def _claim(services: Services, schedule: TaskSchedule, allowance: Allowance, now: datetime) -> TaskSchedule | None:
+def _claim(services: Services, schedule: TaskSchedule, now: datetime) -> TaskSchedule | None:
     """Begin the attempt of a due time, and move `next_at` into the future. Return the changed row, or None."""
     stores, store = services.stores, services.stores.schedules
     if schedule.is_removed and schedule.current is None:
@@ -212,7 +208,7 @@ def _claim(services: Services, schedule: TaskSchedule, allowance: Allowance, now
     current = schedule.current
     is_repeated = (current is not None and current.id == attempt.id) or store.ended.find(attempt) is not None
     if current is None and not is_repeated:
-        if (planned := _plan(services, schedule, attempt, allowance)) is None:
+        if (planned := _plan(services, schedule, attempt)) is None:
             store.keep_appointment(schedule, now)
             return None
         return store.replace(schedule, current=planned, next_at=next_at, asked_at=None)
@@ -231,8 +227,8 @@ def _find_due_time(schedule: TaskSchedule, now: datetime) -> tuple[str | None, s
     return schedule.asked_at or format_time(last), format_time(last + every)
 
 
-def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance) -> Attempt | None:
-    """Return the planned attempt, or None if it has to wait for a change of the live version, or for the allowance."""
+def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt) -> Attempt | None:
+    """Return the planned attempt, or None if it has to wait for a change of the live version."""
     rollout = services.stores.devices.rollout(schedule.task)
     if schedule.name == "retrain" and rollout is not None and rollout.is_staged:
         return attempt.end(
@@ -240,10 +236,8 @@ def _plan(services: Services, schedule: TaskSchedule, attempt: Attempt, allowanc
         )
     if schedule.release is not None and schedule.release.outcome != "promoted":
         return None
-    if schedule.name == "retrain" and schedule.has_devices and allowance.is_spent:
-        return None
     instance_type = services.instance_type if isinstance(services, CentralServices) else None
     try:
-        return plan_attempt(services.stores, schedule, attempt, allowance, instance_type)
+        return plan_attempt(services.stores, schedule, attempt, instance_type)
     except PermanentError as error:
         return attempt.end("failed", str(error))

@@ -52,9 +52,7 @@ def _feed_alarms(signals: Signals, failures: Failures) -> None:
             alarming.append(attention)
     if alarming:
         signals.measures.add("WatchFleetAlarming", len(alarming))
-    causes = [
-        f"{one.task} {one.kind} {one.version} {one.since} {cause}" for one in alarming for cause in one.causes or [""]
-    ]
+    causes = [f"{one.task} {one.kind} {one.version} {cause}" for one in alarming for cause in one.causes or [one.since]]
     news = monitoring.findings.record(causes)
     if alarming:  # a zero ends the alarm for new findings at once, where a missing value would not
         signals.measures.add("WatchFleetNewFindings", news)

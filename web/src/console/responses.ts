@@ -237,6 +237,7 @@ export const RolloutDocument = record({
   halts_at: number,
   stages: optional(Stages),
   halt_reason: optional(anyText),
+  still_served: optional(anyText),
   notice: optional(anyText),
   warning: optional(anyText),
   comparison: optional(Comparison),
@@ -712,6 +713,29 @@ export const Attention = record({
 });
 export type Attention = Read<typeof Attention>;
 
+export const FoundExamples = record({
+  examples: number,
+  right: number,
+});
+export type FoundExamples = Read<typeof FoundExamples>;
+
+export const TrainingData = record({
+  clients: orElse(number, 0),
+  min_examples: orElse(number, 0),
+  max_examples: orElse(number, 0),
+  classes: orElse(listOf(anyText), []),
+});
+export type TrainingData = Read<typeof TrainingData>;
+
+export const Yardstick = record({
+  metrics: mapOf(number),
+  test_examples: orElse(number, 0),
+  deviation: orElse(number, 0),
+  classes: mapOf(FoundExamples),
+  training: TrainingData,
+});
+export type Yardstick = Read<typeof Yardstick>;
+
 export const Attempt = record({
   id: anyText,
   task: anyText,
@@ -729,9 +753,11 @@ export const Attempt = record({
   dollars: orElse(number, 0),
   round_dollars: optional(number),
   epsilon: orElse(number, 0),
-  outcome: optional(oneOf("promoted", "worse", "needs_person", "measured", "nothing_new", "budget_spent", "skipped", "failed")),
+  outcome: optional(oneOf("promoted", "worse", "needs_person", "measured", "nothing_new", "budget_spent", "skipped", "failed", "in_stages", "withdrawn")),
   why: orElse(anyText, ""),
   ended_at: optional(anyText),
+  promoted_at: optional(anyText),
+  yardstick: optional(Yardstick),
 });
 export type Attempt = Read<typeof Attempt>;
 
@@ -749,7 +775,13 @@ export const TaskSchedule = record({
   asked_at: optional(anyText),
   is_removed: orElse(flag, false),
   is_paused: orElse(flag, false),
+  paused_at: optional(anyText),
+  pause_reason: optional(anyText),
+  paused_by_rollout: optional(number),
   problem: optional(Attempt),
+  problem_since: optional(anyText),
+  release: optional(Attempt),
+  yardsticks: mapOf(Yardstick),
   current: optional(Attempt),
 });
 export type TaskSchedule = Read<typeof TaskSchedule>;

@@ -43,14 +43,22 @@ def update_attention(schedules: ScheduleStore, monitoring: MonitoringStore, chan
         monitoring.clear_attention(changed.task, "schedule", None)
         return
     findings.sort(key=lambda one: (one.is_alarming, one.since, one.summary), reverse=True)
-    monitoring.set_attention(findings[0].model_copy(update={"summary": " ".join(one.summary for one in findings)}))
+    summary = " ".join(one.summary for one in findings)
+    causes = tuple(cause for one in findings if one.is_alarming for cause in one.causes or ())
+    monitoring.set_attention(findings[0].model_copy(update={"summary": summary, "causes": causes or None}))
 
 
 def _list_findings(schedule: TaskSchedule) -> Iterator[Attention]:
     def describe(since: str, words: str, *, is_alarming: bool) -> Attention:
         summary = f"{SUBJECTS[schedule.name]} {words}"
         return Attention(
-            task=schedule.task, kind="schedule", version=None, since=since, is_alarming=is_alarming, summary=summary
+            task=schedule.task,
+            kind="schedule",
+            version=None,
+            since=since,
+            is_alarming=is_alarming,
+            summary=summary,
+            causes=(f"{schedule.name} since {since}",),
         )
 
     if schedule.is_paused:

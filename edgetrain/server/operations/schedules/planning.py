@@ -11,7 +11,6 @@ from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInp
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
-from edgetrain.server.operations.schedules.allowance import Allowance
 from edgetrain.server.operations.schedules.places import choose_place, explain_unmeasurable, make_evaluation_input
 from edgetrain.server.operations.schedules.services import Stores, read_manifest
 from edgetrain.server.state.current_task import find_index, read_program
@@ -40,9 +39,7 @@ def make_attempt(schedule: TaskSchedule, due_at: str) -> Attempt:
     )
 
 
-def plan_attempt(
-    stores: Stores, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance, instance_type: str | None
-) -> Attempt:
+def plan_attempt(stores: Stores, schedule: TaskSchedule, attempt: Attempt, instance_type: str | None) -> Attempt:
     """Return the attempt with its input and what it reserves, or ended if it starts nothing.
 
     `instance_type` is the deployment's, for a central training.
@@ -64,7 +61,7 @@ def plan_attempt(
             f"a new version would replace version {running} on the devices, but be compared with version "
             f"{attempt.live_version}: run `edgetrain models promote {attempt.task} --version {running}`",
         )
-    attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt, allowance))
+    attempt = attempt.replace(data_state=_hash_data(stores, schedule, attempt))
     own = totals.get(schedule.name)
     earlier = stores.schedules.ended.read(schedule.task, (own.trained, own.priced))
     last = next((one for one in earlier if one.version is not None), None)
@@ -75,7 +72,7 @@ def plan_attempt(
     return _plan_run(stores, entry, attempt, [one for one in earlier if one.due_at >= schedule.set_at])
 
 
-def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt, allowance: Allowance) -> str | None:
+def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt) -> str | None:
     """Return a hash of all that the schedule would train with, or None if only owners or StartTraining know a part of it."""
     if schedule.input.get("sites") or schedule.input.get("min_feedback"):
         return None
@@ -83,7 +80,6 @@ def _hash_data(stores: Stores, schedule: TaskSchedule, attempt: Attempt, allowan
     if schedule.has_devices:
         since = datetime.fromisoformat(attempt.due_at).timestamp() - max(schedule.every_seconds or 0, 86_400)
         devices = [*stores.tickets.all_checked_in(schedule.task)]
-        allowance.rows += len(devices)
         changes = sorted((one.client, one.data_changed_at) for one in devices if one.data_changed_at is not None)
         if not changes or any(one.data_changed_at is None and one.seen_at > since for one in devices):
             return None

@@ -136,7 +136,8 @@ def test_a_device_answers_for_a_year(client: Client, monkeypatch, model: str):
         assert cloud.asked.count("POST /device/feedback") == len(ONLINE) + FEW
 
 
-def test_a_device_trains_for_a_year(client: Client):
+def test_a_device_trains_for_a_year(client: Client, monkeypatch):
+    monkeypatch.setattr(starting, "load_program", client._load)
     (file := client.folder / "site.toml").write_text(POLICY)
     (_, terms), done = terms_of_policy(file, "toy", None), []
     year = Year(client.cloud, client.folder, partial(start_run, client))

@@ -1,17 +1,17 @@
 """Schedules do bounded work, charge each attempt once, and go on with the rows of earlier releases."""
 
 import json
+import random
 from datetime import timedelta
 
 import pytest
 from pydantic import ValidationError
 
 from edgetrain.common import row_keys
-from edgetrain.contracts import CheckIn
 from edgetrain.contracts.schedules import format_time
 from edgetrain.errors import TransientError
+from edgetrain.server.operations.allowance import Allowance
 from edgetrain.server.operations.run_schedules import run_schedules
-from edgetrain.server.operations.schedules import allowance
 from edgetrain.server.operations.schedules.planning import make_attempt
 from edgetrain.server.state import attempts
 from edgetrain.storage.rows import row_key
@@ -53,8 +53,8 @@ def end_attempt(cloud, schedule, hours_ago):
 
 
 def test_earlier_attempts_are_added_up_over_several_ticks_and_count_once_throughout(cloud, monkeypatch):
-    monkeypatch.setattr(attempts, "PAGE_ATTEMPTS", 10)
-    monkeypatch.setattr(allowance, "MAX_TICK_ROWS", 20)
+    monkeypatch.setattr(attempts, "PAGE_ATTEMPTS", 20)
+    monkeypatch.setattr(f"{run_schedules.__module__}.TOTALS_ALLOWANCE", Allowance(0, 0))
     for days in range(50):
         due_at = format_time(cloud.now - days * DAY)
         put_row(cloud, ATTEMPTS, f"{due_at}#a", EARLIER_ATTEMPT | {"due_at": due_at})
@@ -118,14 +118,15 @@ def test_a_long_history_is_not_read_and_hides_no_rarer_schedule(cloud):
     assert (len(cloud.executions.known), cloud.table.reads.count(ATTEMPTS)) == (2, 21 + 2)
 
 
-def test_tasks_with_many_devices_take_turns(cloud, monkeypatch):
-    monkeypatch.setattr(allowance, "MAX_TICK_ROWS", 1)
+def test_tasks_take_turns_if_a_tick_has_time_for_only_one(cloud, monkeypatch):
+    monkeypatch.setattr(f"{run_schedules.__module__}.ALLOWANCE", Allowance(0, 0))
+    monkeypatch.setattr(random, "shuffle", random.Random(1).shuffle)
     for task in "abc":
         cloud.set(DEVICES, task=task, every_seconds=60)
-        cloud.tickets.check_ins[task, "pump"] = CheckIn.model_construct(client="pump", data_changed_at=1)
-    for minute, planned in enumerate(([1, 0, 0], [1, 1, 0], [1, 1, 1])):
+    for minute in range(8):
         run_schedules(cloud.edge, {}, cloud.now + timedelta(minutes=minute))
-        assert [len(cloud.schedules.attempts(task)) for task in "abc"] == planned
+    attempts = [len(cloud.schedules.attempts(task)) for task in "abc"]
+    assert (sum(attempts), min(attempts) > 0) == (8, True)
 
 
 @pytest.mark.parametrize(
