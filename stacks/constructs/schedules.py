@@ -33,15 +33,7 @@ DELIVERY_RETRIES: Final = 9
 ROLL_OUT_MODEL: Final = FUNCTIONS["RollOutModel"]["RollOutModel"].function
 COMMON: Final = Access(
     data=Objects(reads=(patterns.DATA_POINTER, patterns.DATA_INDEX)),
-    runs=Objects(reads=(patterns.RUN, patterns.EVALUATED, patterns.REPORTED)),
     models=Objects(reads=(patterns.PROGRAM_POINTERS, patterns.SERVED, patterns.MANIFESTS)),
-    state_table=(
-        Rows(actions=("GetItem", "PutItem", "Query", "DeleteItem"), partitions=(row_keys.DYNAMO_SCHEDULES,)),
-        Rows(actions=("GetItem", "BatchGetItem", "PutItem", "Query"), partitions=(row_keys.dynamo_attempts("*"),)),
-        Rows(actions=("GetItem", "PutItem"), partitions=(row_keys.DYNAMO_ATTEMPT_TOTALS,)),
-        Rows(actions=("PutItem", "DeleteItem"), partitions=(row_keys.DYNAMO_APPOINTMENTS, row_keys.DYNAMO_ATTENTION)),
-        Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_ROLLOUTS,)),
-    ),
 )
 
 
@@ -58,12 +50,10 @@ def create_edge_schedules(routes: RouteFunctions) -> LeastPrivilegeFunction:
         grants = [iam.PolicyStatement(actions=[action], resources=[routes.publisher.key_arn]) for action in actions]
     access = replace(
         COMMON,
-        runs=Objects(reads=(*COMMON.runs.reads, patterns.QUALITY)),
         models=replace(
             signing.models, reads=(patterns.PROGRAM_POINTERS, patterns.PROGRAM_SPECS, *signing.models.reads)
         ),
         state_table=(
-            *COMMON.state_table,
             Rows(actions=("GetItem",), partitions=(row_keys.DYNAMO_RUNS, row_keys.DYNAMO_SITES)),
             Rows(actions=("Query",), partitions=(patterns.CHECK_INS,)),
             *signing.state_table,
@@ -115,7 +105,7 @@ def create_central_schedules(
         NAME,
         access=replace(
             COMMON,
-            runs=Objects(reads=(*COMMON.runs.reads, *(keys.training_file("*", name) for name in records))),
+            runs=Objects(reads=tuple(keys.training_file("*", name) for name in records)),
             executions=_allow_executions(machine.state_machine_arn, executions),
             describes_jobs=True,
         ),

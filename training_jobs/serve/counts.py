@@ -15,7 +15,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, ReceivedCounts
-from edgetrain.federated.fleet.drift import has_far_values
+from edgetrain.federated.fleet.drift import find_outside
 from edgetrain.federated.fleet.histograms import add_counts, trim_counts
 from edgetrain.federated.fleet.steps import hide_few_steps
 from training_jobs.serve.models import Log
@@ -49,7 +49,7 @@ class CountsWriter:
             own = self._versions[version]
             own.counts = total = add_counts(own.counts, counts)
             is_enough = total.answers >= limits.MIN_COUNTED_ANSWERS
-            if is_enough and now - own.outside_at >= limits.COUNTED_DAY_SECONDS and has_far_values(total):
+            if is_enough and now - own.outside_at >= limits.COUNTED_DAY_SECONDS and find_outside(total):
                 own.outside_at = now
                 rows += [self._make_row(version, None, ends_day=True), self._take(version, ends_day=True)]
             elif counts.answers >= limits.MIN_BATCH_ANSWERS:

@@ -16,7 +16,7 @@ from edgetrain.clients.device.sharing import Sharing
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.drift import Counts, CountsPart, Watch
 from edgetrain.errors import DataInvalid
-from edgetrain.federated.fleet.drift import advance_watch, has_far_values
+from edgetrain.federated.fleet.drift import advance_watch, find_outside
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.histograms import add_counts, hide_small_groups, trim_counts
 
@@ -92,7 +92,7 @@ class Watcher:
             own.answered += counts.answers
             own.latest = latest = add_counts(own.latest, counts)
             if latest.answers >= limits.MIN_COUNTED_ANSWERS:
-                if "outside" not in self._told.get(running.version, ()) and has_far_values(latest):
+                if "outside" not in self._told.get(running.version, ()) and find_outside(latest):
                     own.latest = None
                     self._end_day(own)
                     own.latest = latest

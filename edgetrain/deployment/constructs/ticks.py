@@ -17,6 +17,7 @@ from edgetrain.deployment.constructs.layers import Layers
 from edgetrain.deployment.constructs.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.targets import Target
+from edgetrain.server.operations.grants import add_needs
 
 #: A call neither runs nor waits for longer than until the next one, and is not retried, so calls cannot pile up.
 INTERVAL: Final = Duration.seconds(limits.TICK_SECONDS)
@@ -44,7 +45,7 @@ def create_tick(
         name=name,
         target=target,
         layers=layers.select_layers(*extras),
-        access=access,
+        access=add_needs(output or name, access),
         grants=grants,
         storage=storage,
         environment=environment,

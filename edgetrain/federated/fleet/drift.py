@@ -65,9 +65,9 @@ def advance_watch(watch: Watch, counts: Counts | None, reference: Counts | None,
     return ended.model_copy(update={"drift": drift, "histories": histories})
 
 
-def has_far_values(counts: Counts) -> bool:
-    """Return whether so many values are far from the training data that they are judged at once, before their day ends."""
-    return bool(list_outside(_drop_silence(counts)))
+def find_outside(counts: Counts) -> HistogramDifference | None:
+    """Return the first column or summary with so many far values that they are judged at once, before their day ends."""
+    return next(iter(list_outside(_drop_silence(counts))), None)
 
 
 def has_changed(drift: Drift) -> bool:

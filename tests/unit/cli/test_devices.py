@@ -480,14 +480,14 @@ def test_counts_leave_with_the_option_and_are_in_the_policys_log(edgetrain_, clo
 
 def test_the_endpoints_drift_is_shown_as_plain_text_until_it_is_accepted(edgetrain_, cloud):
     cloud.publish(1)
-    for category in ("z", "\x1b[2J[bold]"):
-        part, at = build_part(build_counts(bins={}, categories={category: 500})), cloud.clock().isoformat()
+    for index in (0, 20):
+        part, at = build_part(build_counts(index, name="\x1b[2J[bold]")), cloud.clock().isoformat()
         cloud.devices.monitoring.receive(ReceivedCounts(task="objects", source=ENDPOINT, received_at=at, part=part))
     watch_fleet(cloud.devices, cloud.versions, cloud.measures, cloud.clock())
     listed, shown = edgetrain_("devices", "list"), edgetrain_("models", "show", "objects")
     for text in (listed.stdout, shown.stdout):
-        assert "The endpoint has changed: pressure is " in text
-        assert "[bold] in 100 %" in text
+        assert "The endpoint gets input far outside the training data: " in text
+        assert "[bold] is between -8 and 18 in 0 %" in text
         assert "\x1b" not in text
     assert "labels that change their meaning" in shown.stderr
     edgetrain_("models", "accept-drift", "objects")
