@@ -105,7 +105,7 @@ class TaskSchedule(Contract):
     problem_since: str | None = optional("Since when attempts have had the outcome of `problem`.")
     release: Attempt | None = optional("The ended attempt whose version is in stages, live, or being withdrawn.")
     yardsticks: dict[str, Yardstick] = Field(
-        default_factory=dict,
+        default={},
         exclude_if=lambda kept: not kept,
         description="By version, for the last two that it has promoted: what a successor has to reach.",
     )

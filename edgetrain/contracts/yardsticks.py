@@ -29,10 +29,10 @@ class TrainingData(Contract):
 class Yardstick(Contract):
     """The results and the training data of a version, or the best that a series of versions has reliably had."""
 
-    metrics: dict[str, float] = Field(default_factory=dict)
+    metrics: dict[str, float] = Field(default={})
     test_examples: int = Field(default=0, description="0 if it is unknown.")
     deviation: float = Field(default=0, description="Of the noise that sites have added to `metrics`.")
-    classes: dict[str, FoundExamples] = Field(default_factory=dict)
+    classes: dict[str, FoundExamples] = Field(default={})
     training: TrainingData = Field(default_factory=TrainingData)
 
 

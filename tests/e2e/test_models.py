@@ -159,14 +159,17 @@ def test_a_tasks_page_follows_its_stages_and_shows_its_schedule(
 
 
 @pytest.mark.slow
-def test_changed_counts_lead_from_the_first_screen_to_a_chart(
+def test_faulty_counts_lead_from_the_first_screen_to_a_chart(
     site: Site, see: Open, watch: Watch, rows: TableRows, second_detector: str
 ) -> None:
     store = MonitoringStore(rows)
     store.forget(ENDPOINT, second_detector)
     for day, cats in enumerate((400, 390, 50)):
         answers = Histogram(subject="answer", categories={"cat": cats, "dog": 500 - cats})
-        part = CountsPart(id=f"day-{day}", version=1, counts=Counts(answers=500, histograms=(answers,)), ends_day=True)
+        light = Histogram(subject="input", name="brightness", centre=120, scale=5, bins={0 if day < 2 else -15: 500})
+        part = CountsPart(
+            id=f"day-{day}", version=1, counts=Counts(answers=500, histograms=(answers, light)), ends_day=True
+        )
         store.receive(
             ReceivedCounts(task=second_detector, source=ENDPOINT, received_at=datetime.now(UTC).isoformat(), part=part)
         )
@@ -174,7 +177,7 @@ def test_changed_counts_lead_from_the_first_screen_to_a_chart(
     tab = see(person=site.operator).page
     tab.goto(f"{site.url}/#overview")
     line = tab.locator(".attention li").filter(has_text=f"{second_detector} version 1Alarm since")
-    finding = re.compile(r"(cat in 10|dog in 90).% of 500 answers")
+    finding = re.compile(r"brightness is not between .* in 100.% of 500 answers")
     expect(line).to_contain_text(finding)
     line.get_by_role("link").click()
     expect(tab.get_by_role("figure", name="Distance at the endpoint").locator("div .alarm").first).to_be_visible()

@@ -73,13 +73,15 @@ class Lines:
         self._is_marked = False
         #: The last line, if it was answered before its line end.
         self._early: str | None = None
+        #: The unfinished line that was last taken as complete. It waits no longer, even if it was refused as a header.
+        self._flushed: Line | None = None
         #: A missing value for each key that the JSON lines of a log have had.
         self._gaps: dict[str, object] = {}
 
     @property
     def waiting(self) -> int | None:
         """Return the number of the first line that has arrived, but waits for its line end or for a closing quote."""
-        has_rest = self._rest.strip() and self._rest != self._early
+        has_rest = self._rest.strip() and self._rest != self._early and (self._number + 1, self._rest) != self._flushed
         return self._records.open_quote_line or (self._number + 1 if has_rest else None)
 
     def read(self, predictor: Predictor, piece: bytes, *, is_last: bool = False) -> Iterator[Input]:
@@ -96,6 +98,7 @@ class Lines:
     def flush(self, predictor: Predictor) -> Iterator[Input]:
         """Yield what waits, as if the text had ended. If its last line grows nevertheless, it is answered again."""
         lines = [] if self._rest == self._early else [(self._number + 1, self._rest)]
+        self._flushed = self._number + 1, self._rest
         self._remember_rest()
         yield self._make_chunk(predictor, lines, is_last=True)
 

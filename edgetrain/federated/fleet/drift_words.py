@@ -52,9 +52,9 @@ def _describe_faults(drift: Drift) -> str:
     if drift.outside is None:
         first = _describe_steps(faults[0])
     else:
-        share = _describe_share(drift.outside, drift.answers)
-        usual = "nearly always" if drift.outside.bounds else "hardly ever"
-        first = f"gets input far outside the training data: {share}, and {usual} in training"
+        values = ("not " if drift.outside.bounds else "") + _describe_values(drift.outside)
+        share = f"{_format_share(drift.outside.distance)} of {drift.answers:,} answers"
+        first = f"gets input far outside the training data: {drift.outside.name} is {values} in {share}"
     if others := [f"{one.name} ({one.kind})" for one in faults[1:]]:
         return f"{first}; also faulty: {listed(others)}"
     return first

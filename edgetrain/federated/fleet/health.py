@@ -1,6 +1,6 @@
 """Judge from a device's last report whether it does its job, and word the reasons."""
 
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final
 
 from edgetrain import limits
@@ -10,6 +10,8 @@ from edgetrain.contracts.drift import DriftState, SourceRow
 from edgetrain.federated.fleet.drift_words import describe_drift
 from edgetrain.federated.fleet.rollouts import LACKS, version_for
 
+#: A report within this time after a roll-out's change may follow a poll from before it. A tick dates its changes by its start.
+INSTALLING_TIME: Final = timedelta(seconds=2 * limits.TICK_SECONDS)
 PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "disk_full": "its disk is full",
     "disk_unwritable": "its disk cannot be written",
@@ -47,7 +49,12 @@ def assess_health(row: ReportRow, rollout: Rollout | None, now: float, source: S
     reasons += [PROBLEMS[problem] for problem in report.problems]
     reported_at, is_behind = datetime.fromisoformat(row.reported_at), assigned not in {None, report.version}
     # Devices update before they report. Earlier ones do not say why they could not.
-    if rollout and is_behind and not reasons and reported_at > datetime.fromisoformat(rollout.changed_at):
+    if (
+        rollout
+        and is_behind
+        and not reasons
+        and reported_at > datetime.fromisoformat(rollout.changed_at) + INSTALLING_TIME
+    ):
         reasons.append(f"it has not installed version {assigned}: its log has the reason")
     drift, summary = _summarize_drift(source)
     if summary and source and source.drift and source.drift.is_faulty:

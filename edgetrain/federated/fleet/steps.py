@@ -52,6 +52,8 @@ def extend_history(history: StepHistory, steps: Steps, total: int) -> StepHistor
     is_measured = size > 0 or _is_still(steps, total)
     if is_measured and _is_suspect(size, history.usual):
         return StepHistory(usual=history.usual, odd=(*history.odd, size)[-WEEK_DAYS:])
+    if not is_measured and _is_faulty(history):  # a few flickers do not mend it
+        return history
     harmless = () if _is_faulty(history) else history.odd
     return StepHistory(usual=(*history.usual, *harmless, size)[-MAX_USUAL_DAYS:])
 

@@ -18,8 +18,10 @@ MAX_ROW_BYTES: Final = 380_000
 
 
 def start_row(received: ReceivedCounts, earlier: WatchRow | None) -> WatchRow:
-    """Return a row without counts for a part's source and version. It continues the steps of the source's `earlier` row."""
-    watch = Watch(version=received.part.version, histories=earlier.watch.histories if earlier else {})
+    """Return a row without counts for a part's source and version. It keeps the `earlier` row's steps, and what was accepted."""
+    watch = Watch(version=received.part.version)
+    if earlier is not None:
+        watch = Watch(version=watch.version, histories=earlier.watch.histories, accepted=earlier.watch.accepted)
     return WatchRow(source=received.source, watch=watch, updated_at=received.received_at)
 
 

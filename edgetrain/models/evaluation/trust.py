@@ -75,7 +75,10 @@ def _explain_lower_result(new: Yardstick, old: Yardstick, whose: str) -> str | N
     if not is_worse(metric, new.metrics[metric], old.metrics[metric], margin):
         return None
     value, expected = (format_metric(metric, one.metrics[metric]) for one in (new, old))
-    return f"its {name_metric(metric)} of {value} is clearly worse than the {expected} that {whose} had when published"
+    return (
+        f"its {name_metric(metric)} of {value} is clearly worse than the {expected} that {whose} had when published, "
+        "each on the test set of its own training"
+    )
 
 
 def _explain_lacking_data(new: Yardstick, old: Yardstick, whose: str) -> str | None:

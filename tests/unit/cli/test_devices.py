@@ -487,7 +487,7 @@ def test_the_endpoints_drift_is_shown_as_plain_text_until_it_is_accepted(edgetra
     listed, shown = edgetrain_("devices", "list"), edgetrain_("models", "show", "objects")
     for text in (listed.stdout, shown.stdout):
         assert "The endpoint gets input far outside the training data: " in text
-        assert "[bold] is between -8 and 18 in 0 %" in text
+        assert "[bold] is not between -8 and 18 in 100 %" in text
         assert "\x1b" not in text
     assert "labels that change their meaning" in shown.stderr
     edgetrain_("models", "accept-drift", "objects")

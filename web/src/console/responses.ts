@@ -728,10 +728,10 @@ export const TrainingData = record({
 export type TrainingData = Read<typeof TrainingData>;
 
 export const Yardstick = record({
-  metrics: mapOf(number),
+  metrics: orElse(mapOf(number), {}),
   test_examples: orElse(number, 0),
   deviation: orElse(number, 0),
-  classes: mapOf(FoundExamples),
+  classes: orElse(mapOf(FoundExamples), {}),
   training: TrainingData,
 });
 export type Yardstick = Read<typeof Yardstick>;
@@ -781,7 +781,7 @@ export const TaskSchedule = record({
   problem: optional(Attempt),
   problem_since: optional(anyText),
   release: optional(Attempt),
-  yardsticks: mapOf(Yardstick),
+  yardsticks: orElse(mapOf(Yardstick), {}),
   current: optional(Attempt),
 });
 export type TaskSchedule = Read<typeof TaskSchedule>;

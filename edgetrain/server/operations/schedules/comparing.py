@@ -25,7 +25,7 @@ from edgetrain.server.operations.schedules.evidence import (
 )
 from edgetrain.server.operations.schedules.places import WORDS, explain_missing_place, make_evaluation_input
 from edgetrain.server.operations.schedules.services import Stores, drive_execution, explain_failure, read_manifest
-from edgetrain.server.operations.schedules.training import end_failed
+from edgetrain.server.operations.schedules.training import advise_rollout, end_failed
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.server.validation.inputs import parse_input
@@ -179,7 +179,9 @@ def _conclude(
     if (unusable := explain_unusable(new)) is not None:  # only a person's machine runs a trainer's export
         return attempt.end("needs_person", f"{decision.why}. But {unusable}")
     if decision.needs_person:
-        return attempt.end("needs_person", decision.explain(new.task, new.version))
+        return attempt.end(
+            "needs_person", decision.explain(new.task, new.version) + advise_rollout(schedule, new.version)
+        )
     phase = "rolling_out" if terms.has_stages else "promoting"
     return attempt.replace(phase=phase, yardstick=raise_yardstick(terms, own)).explain(decision.why)
 

@@ -65,6 +65,8 @@ def plan_attempt(stores: Stores, schedule: TaskSchedule, attempt: Attempt, insta
     own = totals.get(schedule.name)
     earlier = stores.schedules.ended.read(schedule.task, (own.trained, own.priced))
     last = next((one for one in earlier if one.version is not None), None)
+    if last is not None and last.outcome == "worse" and attempt.live_version not in (last.live_version, last.version):
+        last = None  # it has lost to a version that is no longer live
     if last is not None and attempt.data_state is not None and last.data_state == attempt.data_state:
         return attempt.end("nothing_new", f"data, task and options are those that trained version {last.version}")
     if instance_type is not None:

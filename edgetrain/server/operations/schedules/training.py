@@ -9,6 +9,7 @@ from edgetrain.contracts import DataIndex, EvaluatedRound, RunRow, ScoredModel, 
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
 from edgetrain.contracts.sites.answers import REFUSALS
 from edgetrain.errors import PrivacyBudgetSpent
+from edgetrain.federated.fleet.stage_plans import format_stage_options
 from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick, raise_yardstick
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.evidence import read_terms
@@ -27,6 +28,13 @@ def end_failed(attempt: Attempt, execution: Execution) -> Attempt:
     why = explain_failure(execution)
     is_spent = execution.error == PrivacyBudgetSpent.__name__ or SITE_BUDGET_SPENT in why
     return attempt.end("budget_spent" if is_spent else "failed", why)
+
+
+def advise_rollout(schedule: TaskSchedule, version: int) -> str:
+    """Return what follows the advice to promote a version, if the schedule would also have rolled it out."""
+    if schedule.rollout is None:
+        return ""
+    return f". Devices get it only by `edgetrain models rollout {schedule.task} {version} {format_stage_options(schedule.rollout)}`"
 
 
 def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
@@ -95,7 +103,9 @@ def follow_training(services: CentralServices, schedule: TaskSchedule, attempt: 
         return note_promotion(stores, attempt.explain(scored.why))
     if scored.is_good_enough:  # its endpoint has refused it
         return attempt.end("failed", outcome.why)
-    return attempt.end("needs_person" if scored.needs_person else "worse", outcome.why)
+    if not scored.needs_person:
+        return attempt.end("worse", outcome.why)
+    return attempt.end("needs_person", outcome.why + advise_rollout(schedule, outcome.version))
 
 
 def _price_training(services: CentralServices, record: TrainingRecord, execution: Execution) -> float:

@@ -358,3 +358,20 @@ def test_a_deployment_that_knows_no_steps_still_gets_the_counts(pump):
     pump.measure(500)
     assert [part.counts.histograms[2].steps is None for part in pump.parts] == [False, True]
     assert not pump.count_messages("counts")
+
+
+def test_a_stray_file_without_a_line_end_is_refused_only_once(pump, tmp_path):
+    (folder := tmp_path / "input").mkdir()
+    (folder / "stray.csv").write_text("hello")
+    pump.start().device.sync()
+    runner = Runner(
+        pump.device,
+        Files(folder, clock=lambda: pump.cloud.now),
+        pauses=Pauses(),
+        tell=len,
+        say=pump.machine.messages.append,
+    )
+    for _ in range(4):
+        runner._look(is_last=False)
+        pump.cloud.now += 10
+    assert (pump.count_messages("has no line end"), pump.count_messages("is not a header")) == (1, 1)

@@ -250,3 +250,5 @@ def test_earlier_rows_show_a_device_that_stays_behind():
     )
     found = assess_health(row, rollout, 0)
     assert (found.health, found.reasons) == ("unhealthy", ("it has not installed version 2: its log has the reason",))
+    just_after = row.model_copy(update={"reported_at": "2026-01-01T00:00:05+00:00"})
+    assert assess_health(just_after, rollout, 0).health == "waiting"

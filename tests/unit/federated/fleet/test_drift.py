@@ -144,6 +144,11 @@ def test_a_fault_is_not_learned_and_so_is_found_again():
     assert describe_drift(days[-1]) == "may get another unit: pressure moves in steps of 0.1 times the usual size"
 
 
+def test_a_few_flickers_do_not_end_a_fault():
+    flickering = count({0: 500}, steps=Steps(moves=4, repeats=496, size=1))
+    assert [one.state for one in judge_days([*map(move, [2, 2, 0, 0, 0]), flickering, move(0)])][4:] == ["stuck"] * 3
+
+
 def test_a_number_that_mostly_rests_in_training_may_stand_still_and_be_high():
     assert not any(
         one.is_faulty for one in judge_days([*map(move, STEPS["stuck"][0]), count({10: 500})], count({0: 900, 3: 100}))

@@ -147,6 +147,20 @@ def test_a_version_that_an_earlier_run_holds_back_is_not_rolled_out(cloud, obsta
     assert (cloud.devices.rollout("toy"), list_attention(cloud)) == (None, attention)
 
 
+def test_the_same_data_get_another_attempt_once_the_version_that_beat_them_is_replaced(cloud):
+    cloud.serve(cloud.publish().version)
+    cloud.set(rollout=PLAN)
+    cloud.tick()
+    cloud.train()
+    assert [cloud.measure(accuracy).outcome for accuracy in (0.5, 0.9)] == [None, "worse"]
+    assert cloud.tick(DAY).outcome == "nothing_new"
+    cloud.serve(1)
+    cloud.tick(DAY)
+    cloud.train()
+    _, unjudged = (cloud.measure(0.9, examples=19) for _ in range(2))
+    assert "Devices get it only by `edgetrain models rollout toy 4 --stages" in unjudged.why
+
+
 def test_attention_ends_when_a_person_has_promoted_the_version(cloud):
     cloud.set()
     cloud.tick()

@@ -25,7 +25,7 @@ DAY = 86_400
 MOVED = "has changed: pressure is between 4.5 and 5.5 in 0 % of {} answers, usually 100 %"
 #: A bin far from the training data, and the words for it.
 FAR = 20
-OUTSIDE = "gets input far outside the training data: pressure is between -8 and 18 in 0 % of {} answers, and nearly always in training"
+OUTSIDE = "gets input far outside the training data: pressure is not between -8 and 18 in 100 % of {} answers"
 
 
 class Watched:
@@ -164,6 +164,11 @@ def test_after_an_accepted_change_the_new_input_is_the_usual_one(changed):
     assert [row.source for row in changed.store.read_watches("objects", 1) if row.watch.last_day] == ["id-a", "id-c"]
     days = [(0, 0, 0), (0, 9, 0), (0, FAR, 0), (9, 9, 0)]
     assert ["Alarming" in changed.play_day(*day) for day in days] == [False, False, True, True]
+    changed.cloud.roll_out(2)
+    for index in (0, 9):
+        changed.report("b", build_part(build_counts(index), 2))
+    changed.tick()
+    assert changed.store.list_drift("objects", 2)[-1].drift.state == "changed"
 
 
 @pytest.mark.parametrize(
