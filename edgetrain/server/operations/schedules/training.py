@@ -30,9 +30,9 @@ def end_failed(attempt: Attempt, execution: Execution) -> Attempt:
     return attempt.end("budget_spent" if is_spent else "failed", why)
 
 
-def advise_rollout(schedule: TaskSchedule, version: int) -> str:
+def advise_rollout(schedule: TaskSchedule, version: int | None) -> str:
     """Return what follows the advice to promote a version, if the schedule would also have rolled it out."""
-    if schedule.rollout is None:
+    if schedule.rollout is None or version is None:
         return ""
     return f". Devices get it only by `edgetrain models rollout {schedule.task} {version} {format_stage_options(schedule.rollout)}`"
 
