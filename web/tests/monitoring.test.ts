@@ -53,7 +53,7 @@ test("plots places and test data apart, and leaves out what was not measured", (
 });
 
 test("lists alarms first, each with the page that explains it", () => {
-  const common = { task: "pumps", since: "2026-03-01T00:00:00Z", summary: "Why." };
+  const common = { causes: null, task: "pumps", since: "2026-03-01T00:00:00Z", summary: "Why." };
   const lines = listSignals([
     { ...common, kind: "schedule", version: 0, is_alarming: false },
     { ...common, kind: "endpoint", version: 3, is_alarming: true },
