@@ -34,7 +34,8 @@ def advise_rollout(schedule: TaskSchedule, version: int | None) -> str:
     """Return what follows the advice to promote a version, if the schedule would also have rolled it out."""
     if schedule.rollout is None or version is None:
         return ""
-    return f". Devices get it only by `edgetrain models rollout {schedule.task} {version} {format_stage_options(schedule.rollout)}`"
+    command = f"edgetrain models rollout {schedule.task} {version}"
+    return f". Devices get it only by `{command} {format_stage_options(schedule.rollout)}`"
 
 
 def follow_run(stores: Stores, attempt: Attempt) -> Attempt:
