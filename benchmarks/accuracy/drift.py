@@ -51,7 +51,7 @@ SMALL_FAULTS: Final[dict[str, Change]] = {"doubled": lambda values: values * 2, 
 
 
 class Day(NamedTuple):
-    """What a device shares of one period, and how many of its answers were right."""
+    """A device's shared counts for one period, and its number of correct answers."""
 
     counts: Counts
     right: int

@@ -22,7 +22,7 @@ from edgetrain.storage.rows import row_key
 
 PAGE_BYTES: Final = 2**20
 PAGE_KEYS: Final = 1_000
-#: In a stored body, this stands for the row's sort key, so that many rows can share one text.
+#: A read replaces this placeholder with the row's sort key, so that many rows can share one text.
 OWN_KEY: Final = "OWN-SORT-KEY"
 #: Sorts after every character of a key.
 LAST: Final = "~"

@@ -72,7 +72,7 @@ TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
 
 @dataclass(frozen=True)
 class Stage:
-    """What a roll-out in stages asks of a device that shares counts."""
+    """The API's settings for sharing counts during a staged roll-out."""
 
     #: The shortest time between two parts of counts.
     share_seconds: float

@@ -19,7 +19,7 @@ class Heartbeats:
 
     @property
     def have_stopped(self) -> bool:
-        """Whether no further one is sent, so that the work should end."""
+        """Whether the API has refused a heartbeat, or their thread has died. The caller should then stop its work."""
         return self.refused is not None or self._threads.has_failed
 
     def __enter__(self) -> Self:

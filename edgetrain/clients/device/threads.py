@@ -20,7 +20,7 @@ class WatchedThreads:
 
     @property
     def has_failed(self) -> bool:
-        """Whether one of them has died."""
+        """Whether a watched thread has died."""
         return self._death is not None
 
     def start(self, name: str, work: Callable[[], None]) -> threading.Thread:
@@ -30,7 +30,7 @@ class WatchedThreads:
         return thread
 
     def check(self) -> None:
-        """Raise in the calling thread if one of them has died.
+        """Raise in the calling thread if a watched thread has died.
 
         Raises:
             UsageError: the first to die has raised it.

@@ -13,8 +13,9 @@ from edgetrain import limits
 from edgetrain.clients.device.disk import Disk, replace_file
 from edgetrain.clients.device.models import Running
 from edgetrain.clients.device.sharing import Sharing
+from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.names import listed
-from edgetrain.contracts.drift import Counts, CountsPart, Watch
+from edgetrain.contracts.drift import Counts, CountsPart, Drift, Watch
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.fleet.drift import advance_watch, find_outside
 from edgetrain.federated.fleet.drift_words import describe_drift
@@ -183,7 +184,7 @@ class Watcher:
                 self._say(
                     f"version {number} has too many columns or labels to count all, so these are not watched: {listed(left_out)}"
                 )
-        state.versions = dict([*state.versions.items(), (number, own)][-MAX_VERSIONS:])
+        remember_recent(state.versions, number, own, MAX_VERSIONS)
         return own
 
     def _is_day_over(self, own: VersionCounts) -> bool:
@@ -204,15 +205,19 @@ class Watcher:
         self._add_latest(own)
         was_unusual = own.watch.drift is not None and own.watch.drift.state not in USUAL
         own.watch, own.day_began_at = advance_watch(own.watch, None, own.reference, ends_day=True), None
-        drift, version = own.watch.drift, own.watch.version
-        if drift is not None and (news := {drift.state, *(one.cause for one in drift.faults or ())}) != self._told.get(
-            version
-        ):
-            self._told = {number: told for number, told in self._told.items() if number in self._state.versions}
-            self._told[version] = news
-            if was_unusual or drift.state not in USUAL:
-                self._say(f"with version {version}, this device {describe_drift(drift)}")
+        if own.watch.drift is not None:
+            self._tell_owner(own.watch.version, own.watch.drift, was_unusual=was_unusual)
         self._make_part(own, ends_day=True)
+
+    def _tell_owner(self, version: int, drift: Drift, *, was_unusual: bool) -> None:
+        """Report a new state or fault once, unless both this day and the one before were usual."""
+        news = {drift.state, *(one.cause for one in drift.faults or ())}
+        if news == self._told.get(version):
+            return
+        self._told = {number: told for number, told in self._told.items() if number in self._state.versions}
+        self._told[version] = news
+        if was_unusual or drift.state not in USUAL:
+            self._say(f"with version {version}, this device {describe_drift(drift)}")
 
     def _make_part(self, own: VersionCounts, *, ends_day: bool) -> None:
         """Move the unsent counts into a part. Too few stay for the next one."""
