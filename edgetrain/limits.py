@@ -416,5 +416,5 @@ MAX_LOG_CHANNELS: Final = 64
 MAX_LOG_RATE: Final = 100_000
 #: Rows of a log that wait for its clock to advance.
 MAX_ROWS_AT_ONCE: Final = 100_000
-#: The windows of one client, or of all tables if their rows are yet to be divided among clients.
-MAX_WINDOWS_BYTES: Final = 600 * MIB
+#: The windows of one client. They may also take at most half of the machine's memory.
+MAX_WINDOWS_BYTES: Final = 4096 * MIB

@@ -1,9 +1,9 @@
-"""Show which phase a slow build is in, and for how long it has run: on a terminal in one line, elsewhere in a line now and then."""
+"""Show how far a slow build or a long reading is: on a terminal in one line, elsewhere in a line now and then."""
 
 import os
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from time import monotonic
 from typing import Final, TypeVar
@@ -12,6 +12,7 @@ from edgetrain.common.quiet import STANDARD_ERROR, aloud, outside
 from edgetrain.common.text.printable import printable
 
 Note = TypeVar("Note", bound=Callable[..., None])
+Item = TypeVar("Item")
 
 IMPORTING, BUILDING, CONVERTING, CHECKING, FREEZING = PHASES = (
     "importing TensorFlow",
@@ -23,8 +24,8 @@ IMPORTING, BUILDING, CONVERTING, CHECKING, FREEZING = PHASES = (
 #: A shorter build shows nothing.
 QUIET_SECONDS = 5.0
 TICK_SECONDS: Final = 0.25
-#: A log gets a line for each phase, and another one after this time.
-LINE_SECONDS: Final = 20.0
+#: A log gets another line when the work has taken this many times as long as at the last one.
+LINE_FACTOR: Final = 4
 THREAD: Final = "edgetrain-phases"
 #: The attribute that `on_standard_error` sets.
 MARK: Final = "is_on_standard_error"
@@ -38,7 +39,7 @@ def on_standard_error(note: Note) -> Note:
 
 
 class Display:
-    """The progress of one build."""
+    """The progress of one build, or of one command's reading."""
 
     def __init__(self, note: Callable[[str], None], task: str, before: "Display | None" = None) -> None:
         """`before`: the display of an earlier part of this build, which has ended."""
@@ -46,28 +47,32 @@ class Display:
         self.phase: str | None = None
         self.seconds: float = 0.0 if before is None else before.seconds
         self._began -= self.seconds
-        #: The phase and the time of the last line in a log.
-        self.last: tuple[str | None, float] = (None, 0.0) if before is None else before.last
+        #: The time of the last line in a log.
+        self.last: float = 0.0 if before is None else before.last
         self._lock, self._drawn = threading.RLock(), ""
         is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
         self._is_live = is_watched and os.isatty(STANDARD_ERROR)
 
     def tick(self) -> None:
-        """Show the progress, if it is time for that."""
+        """Show the build's phase, if it is time for that."""
+        if (phase := self.phase) is not None:
+            self.show(f"Building {self._task}", f"phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}")
+
+    def show(self, work: str, progress: str) -> None:
+        """Show what is being done and how far it is, if it is time for that."""
         with self._lock:
-            self.seconds = monotonic() - self._began
-            phase, seconds = self.phase, self.seconds
-            if phase is None or seconds < QUIET_SECONDS:
+            seconds = self.seconds = monotonic() - self._began
+            if seconds < QUIET_SECONDS:
                 return
-            text = f"Building {self._task}: {seconds:.0f} s, phase {PHASES.index(phase) + 1} of {len(PHASES)}, {phase}"
+            text = f"{work}: {seconds:.0f} s, {progress}"
             if self._is_live:
                 with outside() as terminal:
                     width = os.get_terminal_size(terminal).columns or len(text) + 1
                     if text != self._drawn:
                         os.write(terminal, f"{CLEAR}{text[: width - 1]}".encode())
                 self._drawn = text
-            elif phase != self.last[0] or seconds >= self.last[1] + LINE_SECONDS:
-                self.last = phase, seconds
+            elif seconds >= LINE_FACTOR * self.last:
+                self.last = seconds
                 self._write_line(text)
 
     def _write_line(self, text: str) -> None:
@@ -96,6 +101,8 @@ class _Current(threading.local):
     display: Display | None = None
     #: That of executing a task's file, which the next build continues.
     before: Display | None = None
+    #: What `track` shows its progress in.
+    reading: Display | None = None
 
 
 _CURRENT: Final = _Current()
@@ -134,3 +141,29 @@ def shown(
         thread.join()
         display.clear()
         _CURRENT.display, _CURRENT.before = None, display if is_continued and display.phase else None
+
+
+@contextmanager
+def showing_progress(note: Callable[[str], None]) -> Iterator[None]:
+    """Let `track` show its progress during the block."""
+    earlier = _CURRENT.reading
+    display = _CURRENT.reading = earlier or Display(note, "")
+    try:
+        yield
+    finally:
+        display.clear()
+        _CURRENT.reading = earlier
+
+
+def track(work: str, items: Iterable[Item], total: int, count: Callable[[], int] | None = None) -> Iterator[Item]:
+    """Yield the items, and show which share of the `total` is done: by their number, or by `count`."""
+    display = _CURRENT.reading
+    try:
+        for number, item in enumerate(items):
+            if display is not None:
+                done = number if count is None else count()
+                display.show(printable(work), f"{100 * done // max(total, done, 1)} %")
+            yield item
+    finally:
+        if display is not None:
+            display.clear()

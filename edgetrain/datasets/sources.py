@@ -4,11 +4,12 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
-from typing import Any, ClassVar, Final, Protocol
+from typing import Any, ClassVar, Final
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Rows as Rows
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
@@ -36,20 +37,6 @@ class SourceImage:
     entry: Mapping[str, Any]
     objects: tuple[Mapping[str, Any], ...]
     read: Callable[[], bytes]
-
-
-class Rows(Protocol):
-    """Examples [n, ...] that need not be in memory: an array, or an object that reads rows on access."""
-
-    @property
-    def shape(self) -> tuple[int, ...]: ...
-
-    @property
-    def dtype(self) -> np.dtype[Any]: ...
-
-    def __len__(self) -> int: ...
-
-    def __getitem__(self, rows: slice | npt.NDArray[np.int64], /) -> npt.NDArray[Any]: ...
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.array_types import Array
+from edgetrain.common.array_types import Array, Rows
 
 #: A number for each example, which its copies share.
 Keys = npt.NDArray[np.uint64]
@@ -26,7 +26,7 @@ NUMBERS_AT_ONCE: Final = 1 << 17
 
 def hash_contents(contents: Iterable[bytes], prefix: bytes = b"") -> Keys:
     """Return the first 64 bits of each content's SHA-256."""
-    return np.fromiter((int.from_bytes(hashlib.sha256(prefix + one).digest()[:8]) for one in contents), np.uint64)
+    return np.fromiter((hashlib.sha256(prefix + one).digest() for one in contents), "S8").view(">u8").astype(np.uint64)
 
 
 def draw_by_content(contents: Iterable[bytes], seed: int) -> Array:
@@ -34,7 +34,7 @@ def draw_by_content(contents: Iterable[bytes], seed: int) -> Array:
     return hash_contents(contents, seed.to_bytes(8)) / 2.0**64
 
 
-def hash_rows(x: Array) -> Keys:
+def hash_rows(x: Rows) -> Keys:
     """Return a quick hash of each example's numbers as float32, whatever their type and shape."""
     width, found = math.prod(x.shape[1:]), np.empty(len(x), np.uint64)
     step = max(1, NUMBERS_AT_ONCE // max(1, width))
@@ -80,8 +80,10 @@ class Identities:
 
     def draw(self, x: Array, seed: int) -> Array:
         """Return each example's number from 0 to 1."""
-        pairs = zip(x, (self.keys != self.inputs).tolist(), self.keys.tolist(), strict=True)
-        return draw_by_content((key.to_bytes(8) if common else row.tobytes() for row, common, key in pairs), seed)
+        draws = draw_by_content((row.tobytes() for row in x), seed)
+        is_common = self.keys != self.inputs
+        draws[is_common] = draw_by_content((int(key).to_bytes(8) for key in self.keys[is_common]), seed)
+        return draws
 
 
 class RowIdentifier:

@@ -98,7 +98,7 @@ class Records:
             layout = (layout if first == 1 else self._try_layout(reading, names, first - 1)) or layout
             yield from (Notice(f"{remark}: {what}") for remark, what in layout.notes)
             # The sheet would keep the first lines in memory.
-            self._layout = replace(layout, notes=(), sheet=replace(layout.sheet, rows=lambda: iter(())))
+            self._layout = replace(layout, notes=(), sheet=replace(layout.sheet, rows=lambda: iter(()), pieces=None))
             self._pending = [(number, line) for number, line in self._pending if number > layout.begin]
 
     def _try_layout(self, reading: Reading, names: Sequence[str], lines_before: int) -> Layout | None:

@@ -1,10 +1,11 @@
 """Detect the code page of text that is not Unicode by the words that it must contain."""
 
+import io
 import re
 from collections.abc import Collection
-from typing import Final
+from typing import BinaryIO, Final, NamedTuple
 
-from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.decoding import LOOKED_AT, READ_BYTES, choose_encoding, find_wrong_byte
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
@@ -16,7 +17,16 @@ CODE_PAGES: Final = (
     *("mac-roman", "cp850", "cp852", "cp866", "koi8-r"),
 )
 #: Cells with non-ASCII characters. Bars are not separators here: some code pages use their byte in letters.
-CELLS: Final = re.compile(rb"[^,;\t\"\x00-\x1f]*[\x80-\xff][^,;\t\"\x00-\x1f]*")
+CELLS: Final = re.compile(rb"(?<![^,;\"\x00-\x1f])[^,;\"\x00-\x1f\x80-\xff]*+[\x80-\xff][^,;\"\x00-\x1f]*")
+MAX_CELLS: Final = 1_000_000
+
+
+class TextEncoding(NamedTuple):
+    """A text's encoding, the length of its byte order `mark`, and a remark about doubts for the end of error messages."""
+
+    name: str
+    mark: int
+    doubt: str = ""
 
 
 def decode_known(body: bytes, where: str, encoding: str | None, known: Collection[str]) -> tuple[str, str]:
@@ -28,30 +38,40 @@ def decode_known(body: bytes, where: str, encoding: str | None, known: Collectio
     Raises:
         DataFileInvalid: two code pages give different known words, or the bytes are not text in `encoding`.
     """
-    try:
-        return decode(body, where, encoding), _also_utf8(body, encoding)
-    except DataFileInvalid as error:
-        wrong = error.__cause__
-        if encoding is not None or not isinstance(wrong, UnicodeDecodeError):
-            raise
-        page = _code_page(set(CELLS.findall(body)), where, {plain(word) for word in known})
-        if page is None:
-            raise
-        line = body.count(b"\n", 0, wrong.start) + 1
-        return body.decode(
-            page, "replace"
-        ), f" (line {line} is not UTF-8: read as {page}; use {option('encoding')} to change it)"
+    found = find_encoding(io.BytesIO(body), where, encoding, known)
+    return body[found.mark :].decode(found.name, "replace"), found.doubt
 
 
-def _also_utf8(body: bytes, encoding: str | None) -> str:
-    """Return a remark if text in an explicit encoding is also valid UTF-8: then the explicit encoding is probably wrong."""
-    if encoding is None or body.isascii():
-        return ""
-    try:
-        body.decode()
-    except UnicodeDecodeError:
-        return ""
-    return f" (read as {encoding} because of {option('encoding')}, but it is also valid UTF-8)"
+def find_encoding(file: BinaryIO, where: str, encoding: str | None, known: Collection[str]) -> TextEncoding:
+    """Return how `decode_known` would decode a file of any size, and raise its errors."""
+    name, mark = choose_encoding(file.read(LOOKED_AT), where, encoding)
+    if (wrong := find_wrong_byte(file, name, mark)) is None:
+        if encoding is None or not _is_also_utf8(file):
+            return TextEncoding(name, mark)
+        doubt = f" (read as {encoding} because of {option('encoding')}, but it is also valid UTF-8)"
+        return TextEncoding(name, mark, doubt)
+    page = None
+    if encoding is None:
+        page = _code_page(_collect_cells(file), where, {plain(word) for word in known})
+    if page is None:
+        raise wrong.make_error(where, name)
+    doubt = f" (line {wrong.line} is not UTF-8: read as {page}; use {option('encoding')} to change it)"
+    return TextEncoding(page, 0, doubt)
+
+
+def _is_also_utf8(file: BinaryIO) -> bool:
+    """Return whether text beyond ASCII is valid UTF-8. Another explicit encoding is then probably wrong."""
+    return find_wrong_byte(file, "ascii", 0) is not None and find_wrong_byte(file, "utf-8", 0) is None
+
+
+def _collect_cells(file: BinaryIO) -> set[bytes]:
+    """Return a file's different cells that are not ASCII, until there are `MAX_CELLS`."""
+    file.seek(0)
+    cells = set[bytes]()
+    while len(cells) < MAX_CELLS and (part := file.read(READ_BYTES) + file.readline()):
+        if not part.isascii():
+            cells.update(CELLS.findall(part))
+    return cells
 
 
 def _code_page(cells: set[bytes], where: str, known: set[str]) -> str | None:

@@ -3,7 +3,7 @@
 import codecs
 import io
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, Final
+from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
 
 from edgetrain.errors import DataFileInvalid
 
@@ -20,6 +20,7 @@ MARKS: Final = (
 )
 #: Bytes that show whether text without a byte order mark is UTF-16: for English, every second byte is zero.
 LOOKED_AT: Final = 4096
+READ_BYTES: Final = 2**18
 
 
 def encoding_of(beginning: bytes) -> tuple[str, int]:
@@ -40,7 +41,15 @@ def decode(body: bytes, where: str, encoding: str | None = None) -> str:
     Raises:
         DataFileInvalid: the bytes are not text in this encoding. The message names the first wrong line.
     """
-    detected, mark = encoding_of(body)
+    name, mark = choose_encoding(body, where, encoding)
+    if (wrong := find_wrong_byte(io.BytesIO(body), name, mark)) is not None:
+        raise wrong.make_error(where, name) from wrong.cause
+    return body[mark:].decode(name)
+
+
+def choose_encoding(beginning: bytes, where: str, encoding: str | None) -> tuple[str, int]:
+    """Do the same as `encoding_of`, but prefer `encoding` unless there is a mark. Raise `DataFileInvalid` if it is unknown."""
+    detected, mark = encoding_of(beginning)
     if encoding is not None and not mark:
         detected = encoding
     try:
@@ -49,13 +58,41 @@ def decode(body: bytes, where: str, encoding: str | None = None) -> str:
         raise DataFileInvalid(
             f"{where}: the encoding {detected!r} is unknown: expected one such as utf-8 or windows-1252"
         ) from error
+    if (name := codecs.lookup(detected).name) in ("utf-16", "utf-32"):  # their streams would insist on a mark
+        return f"{name}-le", 0
+    return detected, mark
+
+
+class WrongByte(NamedTuple):
+    """The first byte that is not text in an encoding."""
+
+    line: int
+    cause: UnicodeDecodeError
+
+    def make_error(self, where: str, encoding: str) -> DataFileInvalid:
+        """Return the error that names it."""
+        byte = self.cause.object[self.cause.start]
+        return DataFileInvalid(
+            f"{where}, line {self.line}: byte {byte:#04x} is not {encoding.upper()}: expected text saved as UTF-8"
+        )
+
+
+def find_wrong_byte(file: BinaryIO, encoding: str, start: int) -> WrongByte | None:
+    """Decode a file from the position `start` in constant memory, and return its first fault, if it has one."""
+    file.seek(start)
+    decoder = codecs.getincrementaldecoder(encoding)()
+    decoded_parts = 0
     try:
-        return body[mark:].decode(detected)
+        while part := file.read(READ_BYTES):
+            decoder.decode(part)
+            decoded_parts += 1
+        decoder.decode(b"", final=True)
     except UnicodeDecodeError as error:
-        line = body[mark:][: error.start].decode(detected, "replace").count("\n") + 1
-        raise DataFileInvalid(
-            f"{where}, line {line}: byte {error.object[error.start]:#04x} is not {detected.upper()}: expected text saved as UTF-8"
-        ) from error
+        file.seek(start)  # counting lines takes longer than decoding, so it waits for a fault
+        decoder.reset()
+        lines = sum(decoder.decode(file.read(READ_BYTES)).count("\n") for _ in range(decoded_parts))
+        return WrongByte(lines + error.object[: error.start].decode(encoding, "replace").count("\n") + 1, error)
+    return None
 
 
 def open_utf8(path: Path) -> BinaryIO:

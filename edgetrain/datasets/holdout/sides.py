@@ -81,7 +81,7 @@ class Sides:
         for row, key in enumerate(keys.tolist() if self._decided else ()):
             if key in self._decided and earlier[row] >= TEST:
                 tested[row], is_free[row] = self._decided[key], False
-        different = len(np.unique(keys))
+        different = 1 + np.count_nonzero(np.diff(np.sort(keys)))
         is_tiny = share * total * different / len(keys) < MIN_EXPECTED
         if is_tiny and different == 1:  # nothing else can be tested on, and the import counts these copies
             return hold_out.rows(client, len(keys))

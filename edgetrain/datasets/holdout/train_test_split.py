@@ -7,6 +7,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.spool import JoinedRows
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import UsageError
 from edgetrain.models.runtime.own_data import Inputs, OwnData
@@ -63,7 +64,9 @@ class HoldOut:
         """Return which of `count` examples are test examples, if nothing but their numbers is known."""
         return self.rows(client, count)
 
-    def mark_tests(self, client: str, x: Inputs, persons: npt.NDArray[np.int64] | None = None) -> npt.NDArray[np.bool_]:
+    def mark_tests(
+        self, client: str, x: Inputs | JoinedRows, persons: npt.NDArray[np.int64] | None = None
+    ) -> npt.NDArray[np.bool_]:
         """Return which of these examples are test examples."""
         if isinstance(x, OwnData):
             return self.by_number(client, len(x))
@@ -119,6 +122,6 @@ class ImportHoldOut(StableHoldOut):
         return max(self.share, MAX_OF_A_CLIENT) if self.share * examples < self.together else self.share
 
 
-def identify_examples(x: npt.NDArray[Any], persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
+def identify_examples(x: Iterable[Any], persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
     """Yield what decides each example's set: its person if that is known, or else its input."""
     return (one.tobytes() for one in (x if persons is None else persons))

@@ -1,17 +1,18 @@
 """Cut a log with labels into windows, and choose test windows that share no row with training windows."""
 
 import math
-from collections import Counter
-from collections.abc import Iterator
-from itertools import pairwise
+from collections import Counter, deque
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice, pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.known_sides import TEST, UNKNOWN
-from edgetrain.inputs.logs.cutter import GAPS, SLACK, Grid
+from edgetrain.inputs.logs.cutter import GAPS, SLACK, Grid, Window
 from edgetrain.inputs.logs.ordering import Rows, Timeline
+from edgetrain.inputs.logs.reader import BATCH_NUMBERS
 from edgetrain.inputs.logs.spec import Windows
 
 TOO_SHORT: Final = "Skipped rows in stretches that give no window"
@@ -20,55 +21,145 @@ WITHOUT_NUMBER: Final = "Skipped windows without a label"
 BLOCK: Final = 16
 
 
-class LabelledWindow(NamedTuple):
-    """A window, its labels, and how many of the windows just before it share rows with it."""
+class LabelledWindows(NamedTuple):
+    """Windows, their labels, and for each how many of the windows just before it share rows with it."""
 
     x: Array
     y: Array
-    overlaps: int
-    #: The first of the log's ordered rows that has a part in it, and the one after the last.
-    rows: tuple[int, int]
-    #: The side that these rows had with other input settings.
-    side: int = UNKNOWN
+    overlaps: Array
+    #: [windows, 2]: the first of the log's ordered rows that has a part in each, and the one after the last.
+    rows: Array
 
 
 def cut_labelled(
-    settings: Windows, seconds: Array, values: Array, labels: Array, counts: Counter[str], *, are_classes: bool
-) -> Iterator[LabelledWindow]:
-    """Yield the windows of one log, and add what was irregular to `counts`.
+    settings: Windows, pieces: Iterable[tuple[Array, Array, Array]], counts: Counter[str], *, are_classes: bool
+) -> Iterator[LabelledWindows]:
+    """Yield the windows of one log in batches, and add what was irregular to `counts`.
 
-    `labels` [rows, n] are NaN where a row has none. A window lies within one class; for numbers, its label is their mean.
+    Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none. A window lies within one class; for
+    numbers, its label is their mean.
     """
-    width, grid = len(settings.channels), Grid(settings, counts)
-    timeline = Timeline(settings.rate, settings.max_gap, width + labels.shape[1])
-    *ordered, newest = timeline.feed(seconds, np.hstack([values, labels]))
-    rest = timeline.finish()
-    ordered.append(Rows(np.append(newest.seconds, rest.seconds), np.vstack([newest.values, rest.values]), True))
-    counts.update(timeline.counts)
-    reach = (settings.length + 2 * grid.margin - 1) / settings.rate
-    extent, before = (np.array([-grid.margin, settings.length + grid.margin]) - SLACK) / settings.rate, 0
-    for times, cells, _ in ordered:
-        is_border = np.diff(times) * settings.rate > settings.max_gap + SLACK
-        counts[GAPS] += int(is_border.sum())
-        if are_classes:
-            is_border |= np.diff(np.nan_to_num(cells[:, width], nan=-1)) != 0
-        for begin, end in pairwise([0, *np.flatnonzero(is_border) + 1, len(times)]):
-            own, known, starts = times[begin:end], cells[begin:end, width:], list[float]()
-            if np.isnan(known).all():
-                continue
-            for start, x in grid.cut(Rows(own, cells[begin:end, :width], True)):
-                bounds = start + (np.array([0, settings.length]) - SLACK) / settings.rate
-                inside = known[slice(*np.searchsorted(own, bounds))]
-                if np.isnan(inside).all(0).any():
-                    counts[WITHOUT_NUMBER] += 1
-                    continue
-                starts = [*(earlier for earlier in starts if start - earlier < reach), start]
-                first, after = (before + begin + np.searchsorted(own, start + extent)).tolist()
-                y = inside[0] if are_classes else np.nanmean(inside, 0)
-                yield LabelledWindow(x, y, len(starts) - 1, (first, after))
-            if not starts:
-                counts[TOO_SHORT] += len(own)
-        before += len(times)
+    width, own_counts = len(settings.channels), Counter[str]()
+    stretch = _Stretch(settings, 0, own_counts, are_classes=are_classes)
+    before, last_time, last_class = 0, np.nan, -1.0
+    for times, cells, are_last in _order_pieces(settings, pieces, counts):
+        if len(times):
+            is_first = np.diff(times, prepend=last_time) * settings.rate > settings.max_gap + SLACK
+            own_counts[GAPS] += int(is_first.sum())
+            if are_classes:
+                classes = np.nan_to_num(cells[:, width], nan=-1)
+                is_first |= np.diff(classes, prepend=last_class) != 0
+                last_class = classes[-1]
+            is_first[0] |= np.isnan(last_time)
+            for begin, end in pairwise(sorted({0, *np.flatnonzero(is_first).tolist(), len(times)})):
+                if is_first[begin]:
+                    yield from stretch.close()
+                    stretch = _Stretch(settings, before + begin, own_counts, are_classes=are_classes)
+                yield from stretch.add(times[begin:end], cells[begin:end, :width], cells[begin:end, width:])
+            before += len(times)
+            last_time = times[-1]
+        if are_last:
+            last_time = np.nan
+    yield from stretch.close()
+    counts.update(own_counts)
+
+
+def _order_pieces(
+    settings: Windows, pieces: Iterable[tuple[Array, Array, Array]], counts: Counter[str]
+) -> Iterator[Rows]:
+    """Yield the rows in rising order, with their labels after their values."""
+    timeline = None
+    for seconds, values, labels in pieces:
+        timeline = timeline or Timeline(settings.rate, settings.max_gap, values.shape[1] + labels.shape[1])
+        yield from timeline.feed(seconds, np.hstack([values, labels]))
+    if timeline is not None:
+        yield timeline.finish()
+        counts.update(timeline.counts)
+
+
+class _Stretch:
+    """Cuts rows that have no gap in time, and no change of class. The first is the log's row `first_row`."""
+
+    def __init__(self, settings: Windows, first_row: int, counts: Counter[str], *, are_classes: bool) -> None:
+        self._settings = settings
+        self._are_classes = are_classes
+        self._log_counts = counts
+        self._counts = Counter[str]()
+        self._grid = Grid(settings, self._counts)
+        self._extent = (np.array([-self._grid.margin, settings.length + self._grid.margin]) - SLACK) / settings.rate
+        #: The rows that further windows may need, and the position of the first in the log.
+        self._times: Array = np.empty(0)
+        self._labels: Array = np.empty(0)
+        self._first_row = first_row
+        self._rows = 0
+        self._has_labels = False
+        #: The windows in which further rows may still have a part, and the starts of those that the next one may overlap.
+        self._waiting: list[Window] = []
+        self._starts = deque[float]()
+
+    def add(self, times: Array, values: Array, labels: Array) -> Iterator[LabelledWindows]:
+        """Add at least one row, and yield the windows that are complete."""
+        self._has_labels |= not np.isnan(labels).all()
+        if self._are_classes and not self._has_labels:
+            return
+        self._times = np.append(self._times, times)
+        self._labels = np.concatenate([self._labels, labels]) if self._rows else labels
+        self._rows += len(times)
+        yield from self._label_until(times[-1], self._grid.cut(Rows(times, values, False)))
+        earliest = min(times[-1], self._grid.next_start, *(start for start, _ in self._waiting))
+        passed = int(np.searchsorted(self._times, earliest + self._extent[0]))
+        self._times, self._labels = self._times[passed:], self._labels[passed:]
+        self._first_row += passed
+
+    def close(self) -> Iterator[LabelledWindows]:
+        """Yield the last windows. What was irregular counts only if any row has a label."""
+        if self._has_labels:
+            yield from self._label_until(np.inf, self._grid.close())
+            if not self._starts:
+                self._counts[TOO_SHORT] += self._rows
+            self._log_counts.update(self._counts)
+
+    def _label_until(self, time: float, windows: Iterator[Window]) -> Iterator[LabelledWindows]:
+        """Yield the waiting windows and these, as far as no row after this time has a part in them."""
+        every = chain(self._waiting, windows)
+        self._waiting = []
+        while batch := [*islice(every, BATCH_NUMBERS // math.prod(self._settings.shape) + 1)]:
+            starts = np.array([start for start, _ in batch])
+            ready = int((starts + self._extent[1] <= time).sum())
+            self._waiting += batch[ready:]
+            if ready and len((found := self._label(starts[:ready], np.array([x for _, x in batch[:ready]]))).x):
+                yield found
+
+    def _label(self, starts: Array, x: Array) -> LabelledWindows:
+        """Return those of the windows that have labels."""
+        settings = self._settings
+        bounds = np.searchsorted(
+            self._times, starts[:, None] + (np.array([0, settings.length]) - SLACK) / settings.rate
+        )
+        is_kept = bounds[:, 0] < bounds[:, 1]
+        y = np.repeat(self._labels[:1], len(x), 0)
+        for at in () if self._are_classes else range(len(x)):
+            inside = self._labels[slice(*bounds[at])]
+            is_kept[at] = not np.isnan(inside).all(0).any()
+            if is_kept[at]:
+                y[at] = np.nanmean(inside, 0)
+        if not is_kept.all():
+            self._counts[WITHOUT_NUMBER] += int((~is_kept).sum())
+        reach, overlaps = (settings.length + 2 * self._grid.margin - 1) / settings.rate, []
+        for start in starts[is_kept].tolist():
+            while self._starts and start - self._starts[0] >= reach:
+                self._starts.popleft()
+            overlaps.append(len(self._starts))
+            self._starts.append(start)
+        rows = self._first_row + np.searchsorted(self._times, starts[is_kept, None] + self._extent)
+        return LabelledWindows(x[is_kept], y[is_kept], np.array(overlaps, np.int64), rows)
+
+
+def estimate_windows(settings: Windows, seconds: Array, is_labelled: Array) -> int:
+    """Return about how many windows a log's labelled rows give at most."""
+    steps = np.diff(seconds)
+    counts = is_labelled[1:] & (steps > 0) & (steps <= (settings.max_gap + SLACK) / settings.rate)
+    return int(steps.sum(where=counts) * settings.rate / settings.hop)
 
 
 def find_overlapping(chosen: Array, overlaps: Array) -> Array:

@@ -1,30 +1,35 @@
 """Import logs: each window is an example."""
 
+import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, replace
+from functools import cached_property
 from itertools import groupby
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.memory import usable_memory
+from edgetrain.common.spool import JoinedRows, Spool, SpooledArray
 from edgetrain.common.text.classes import Classes, note_other_classes
 from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
-from edgetrain.datasets.client_parts import take_rows
+from edgetrain.datasets.client_parts import repeat_files, take_rows
 from edgetrain.datasets.growth import Growth, find_table_growth
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.logs.labelled import (
-    LabelledWindow,
+    LabelledWindows,
     choose_last,
     cut_labelled,
+    estimate_windows,
     find_block_starts,
     find_overlapping,
 )
@@ -35,7 +40,7 @@ from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
-from edgetrain.inputs.logs.ordering import COPIES
+from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill
 from edgetrain.inputs.logs.reader import explain_no_window
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
@@ -52,8 +57,18 @@ if TYPE_CHECKING:
     from edgetrain.datasets.opening import Folder
 
 BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
-#: Windows, each with its person if the owner names them, and its file.
-Owned = list[tuple[LabelledWindow, int, Path | None]]
+
+
+class _Batch(NamedTuple):
+    """Consecutive windows of a client's log. `sides` are those that their rows had with other input settings."""
+
+    client: str
+    person: int
+    file: Path | None
+    x: Array | SpooledArray
+    y: Array
+    overlaps: Array
+    sides: Array
 
 
 def open_source(task: Task, folder: "Folder") -> ClientSource:
@@ -97,6 +112,7 @@ class LogSource(RecordingSource):
         channels = Columns(*map(Number, settings.channels), missing=settings.missing)
         self._form = Form.create(task.name, task.kind, task.labels, label, channels)
         self._clients, self.has_owners = options.clients or len(tables), options.clients is None
+        self._kept: tuple[list[_Batch], Remarks] | None = None
         check_columns(task, self._form, options)
         if task.kind == "multilabel":
             raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
@@ -127,7 +143,21 @@ class LogSource(RecordingSource):
         """See `RecordingSource`."""
         if self._tables.options.client_column is None and self._clients < MIN_CLIENTS:
             return {}
-        return super().list_classes()
+        return self._collect_classes()
+
+    def list_clients(self) -> set[str]:
+        """See `ClientSource`."""
+        return {*self._collect_classes()}
+
+    def _collect_classes(self) -> ClientClasses:
+        """Return each client's classes, and keep the windows for the parts."""
+        remarks = self._tables.remarks()
+        self._kept = [*self._cut_logs(remarks)], remarks
+        classes = defaultdict[str, set[int]](set)
+        for batch in self._kept[0]:
+            classes[batch.client].update(batch.y.tolist() if self._has_classes else ())
+        ids = client_ids(classes)
+        return {ids[name]: own for name, own in classes.items()}
 
     def __len__(self) -> int:
         """Return the number of parts: two for each client, as far as the clients are known."""
@@ -136,25 +166,25 @@ class LogSource(RecordingSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client."""
         options, remarks = self._tables.options, self._tables.remarks()
+        batches: Iterable[_Batch] = self._cut_logs(remarks)
+        if self._kept is not None and not self.earlier_settings:
+            batches, remarks = self._kept
+        self._kept = None
         is_by_file = options.client_column is None and options.clients is None
-        # Windows are in memory until their client is complete.
-        for _, together in groupby(self._cut_logs(remarks), lambda one: is_by_file and one[0]):
-            by_name = defaultdict[str, Owned](list)
-            for count, (name, window, person) in enumerate(together):
-                if count * window.x.nbytes >= limits.MAX_WINDOWS_BYTES:
-                    raise DataFileInvalid(
-                        f"the logs of {name} give too many windows: expected at most {count:,} for a client, or for all clients "
-                        "if they share files; use a longer hop, a lower rate, or fewer logs"
-                    )
-                by_name[name if self.has_owners else "all"].append((window, person, self._tables.last_file))
+        for _, together in groupby(batches, lambda one: is_by_file and one.client):
+            by_name = defaultdict[str, list[_Batch]](list)
+            for batch in together:
+                by_name[batch.client if self.has_owners else "all"].append(batch)
             ids = client_ids(by_name, remarks)
             self._clients = max(self._clients, len(ids))
             for name in sorted(by_name, key=ids.__getitem__):
                 yield from self._make_parts(ids[name], by_name.pop(name), remarks)
         self.notes = remarks.sentences()
 
-    def _cut_logs(self, remarks: Remarks) -> Iterator[tuple[str, LabelledWindow, int]]:
-        """Yield all windows, each between its client and its person."""
+    def _cut_logs(self, remarks: Remarks) -> Iterator[_Batch]:
+        """Yield all windows."""
+        spool = Spool()
+        cut = Counter[str]()
         settings, skipped, total, lack = self._settings, Counter[str](), 0, ""
         self.origins = {"train": []}
         self._earlier = self.restore_settings(settings)
@@ -165,20 +195,24 @@ class LogSource(RecordingSource):
             for name, person, log in self._split_logs(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
                 labels, learned = self._read_labels(log, skipped, counts)
-                seconds, values, rows = parser.parse_whole(log)
+                seconds, rows = parser.order_whole(log)
                 named = *settings.channels, self._tables.options.client_column, self._tables.options.person_column
                 note_unused(log, [*learned, parser.find_clock(log), *map(log.find, filter(None, named))])
                 lack = lack or explain_no_window(log.where, settings, seconds)
                 sides, copies = self._trace_rows(name, log, labels, has_clock=parser.find_clock(log) is not None)
                 earlier_copies = counts[COPIES]
-                try:
-                    for window in cut_labelled(
-                        settings, seconds, values, labels[rows], counts, are_classes=self._has_classes
-                    ):
-                        total += 1
-                        yield name, window._replace(side=int(sides[slice(*window.rows)].min(initial=UNKNOWN))), person
-                except DataFileInvalid as error:
-                    raise DataFileInvalid(f"{log.where}: {error}") from None
+                expected = estimate_windows(settings, seconds, ~np.isnan(labels).all(1)[rows])
+                self._check_size(name, expected + (cut[name] if self.has_owners else total))
+                for x, y, overlaps, spans in self._cut_log(parser, log, seconds, rows, labels):
+                    total += len(x)
+                    cut[name] += len(x)
+                    x, y = checked_examples(
+                        self._task, f"client {name}", x, y[:, 0].astype(np.int64) if self._has_classes else y
+                    )
+                    had = np.full(len(x), UNKNOWN)
+                    if self._earlier:
+                        had[:] = [sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
+                    yield _Batch(name, person, self._tables.last_file, spool.put(x), y, overlaps, had)
                 if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
                     self.has_traced_sides = False
             if total == before:
@@ -194,20 +228,42 @@ class LogSource(RecordingSource):
         if lack and not total and not skipped:
             raise DataFileInvalid(f"{lack}, with one label; or a task with a shorter window")
 
+    def _check_size(self, name: str, windows: int) -> None:
+        """Refuse more windows than a client can have in memory while it trains."""
+        size = 4 * math.prod(self._settings.shape)
+        most = min(limits.MAX_WINDOWS_BYTES, self._memory // 2) // size * (self._tables.options.clients or 1)
+        if windows > most:
+            raise DataFileInvalid(
+                f"the logs of {name} give too many windows, about {windows:,}: expected at most {most:,} on this machine; use a "
+                "longer hop, a lower rate, or fewer logs for each client"
+            )
+
+    @cached_property
+    def _memory(self) -> int:
+        return usable_memory()
+
+    def _cut_log(
+        self, parser: RowParser, log: Table, seconds: Array, rows: Array, labels: Array
+    ) -> Iterator[LabelledWindows]:
+        """Yield the windows of a log whose `seconds` and `rows` are those of the parser's `order_whole`."""
+        pieces = ((seconds[place], values, labels[rows[place]]) for place, values in parser.read_values(log, rows))
+        try:
+            yield from cut_labelled(parser.settings, pieces, parser.counts, are_classes=self._has_classes)
+        except ClockStandsStill as error:
+            raise DataFileInvalid(f"{log.where}: {error}") from None
+
     def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
         """Cut a client's log with the earlier settings. Return the side of each ordered row, and the numbers of skipped copies."""
         sides, copies, rate = np.full(len(log), UNKNOWN, np.uint8), set[int](), None if has_clock else self._rate
         for settings in self._earlier:
             counts, owner = Counter[str](), self._choose_owner(client_id(name))
             try:
-                seconds, values, rows = RowParser(settings, counts, rate, self._time_column).parse_whole(log)
-                for window in cut_labelled(
-                    settings, seconds, values, labels[rows], counts, are_classes=self._has_classes
-                ):
-                    (side,) = self.earlier_sides.find(hash_rows(window.x[None]), owner=owner)["side"]
-                    own = sides[slice(*window.rows)]
-                    np.minimum(own, side, out=own)
-                    if side != UNKNOWN and settings in self._untraced:
+                parser = RowParser(settings, counts, rate, self._time_column)
+                for windows in self._cut_log(parser, log, *parser.order_whole(log), labels):
+                    found = self.earlier_sides.find(hash_rows(windows.x), owner=owner)["side"]
+                    for (begin, end), side in zip(windows.rows, found, strict=True):
+                        sides[begin:end] = np.minimum(sides[begin:end], side)
+                    if (found != UNKNOWN).any() and settings in self._untraced:
                         self._untraced.remove(settings)
             except DataFileInvalid:  # as when it has lost a channel; the import then warns
                 self.has_traced_sides = False
@@ -223,12 +279,15 @@ class LogSource(RecordingSource):
         """Yield the logs in a table, each with its client and its person."""
         if (place := self._tables.places(table)[0]) is not None:
             table = table.drop_rows(table.numbers(place).gaps, "Skipped rows without a client")
-            yield from ((name, 0, table.rows(rows)) for name, rows in group_rows(table, place))
+            groups = dict(group_rows(table, place))
+            for name, log in zip(groups, table.split([*groups.values()]), strict=True):
+                yield name, 0, log
         elif (column := self._tables.options.person_column) is not None:
             keys = person_keys(table, column)
             order = np.argsort(keys, kind="stable")
-            for rows in np.split(order, np.flatnonzero(np.diff(keys[order])) + 1):
-                yield client, int(keys[rows[0]]), table.rows(rows)
+            of_persons = np.split(order, np.flatnonzero(np.diff(keys[order])) + 1)
+            for rows, log in zip(of_persons, table.split(of_persons), strict=True):
+                yield client, int(keys[rows[0]]), log
         else:
             yield client, 0, table
 
@@ -245,18 +304,19 @@ class LogSource(RecordingSource):
         if self._has_classes:
             counts[WITHOUT_LABEL] += len(known) - len(labelled)
         labels = np.full((len(log), len(places)), np.nan)
-        labels[np.searchsorted(log.lines, labelled.lines)] = y.reshape(-1, len(places))
+        rows = slice(None) if len(labelled) == len(log) else np.searchsorted(log.lines, labelled.lines)
+        labels[rows] = y.reshape(-1, len(places))
         return labels, places
 
-    def _make_parts(self, client: str, owned: Owned, remarks: Remarks) -> Iterator[ClientPart]:
+    def _make_parts(self, client: str, batches: list[_Batch], remarks: Remarks) -> Iterator[ClientPart]:
         """Yield the training and the test part of a client, or those of all clients if Edgetrain divides the windows."""
         options = self._tables.options
-        x, y, overlaps, _, sides, keys, files = map(
-            np.array, zip(*((*window, *origin) for window, *origin in owned), strict=True)
-        )
-        owned.clear()
-        x, y = checked_examples(self._task, f"client {client}", x, y[:, 0].astype(np.int64) if self._has_classes else y)
-        persons = None if options.person_column is None else keys
+        x, sizes = JoinedRows([one.x for one in batches]), [len(one.x) for one in batches]
+        y = np.concatenate([one.y for one in batches])
+        overlaps = np.concatenate([one.overlaps for one in batches])
+        sides = np.concatenate([one.sides for one in batches])
+        files = repeat_files([(one.file, len(one.x)) for one in batches])
+        persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)
         tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
         trained = ~find_overlapping(tested, overlaps)
         if lost := int((~trained & ~tested).sum()):
@@ -268,11 +328,16 @@ class LogSource(RecordingSource):
             for is_test, chosen in ((False, rows[trained[rows]]), (True, rows[tested[rows]])):
                 if len(chosen):
                     yield ClientPart(
-                        name, is_test, x[chosen], y[chosen], persons=take_rows(persons, chosen), files=files[chosen]
+                        name,
+                        is_test,
+                        x.select(chosen),
+                        y[chosen],
+                        persons=take_rows(persons, chosen),
+                        files=files[chosen],
                     )
 
     def _choose_tested(
-        self, client: str, x: Array, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
+        self, client: str, x: JoinedRows, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
     ) -> Array:
         """Return which of a client's windows are test windows. `sides` are those that their rows had with other settings."""
         hold_out = self._hold_out

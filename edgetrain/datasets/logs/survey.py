@@ -29,6 +29,8 @@ from edgetrain.inputs.tables.table import Table
 #: The logs whose rates are measured, and the rows in which the clock is searched.
 MAX_LOGS: Final = 5
 MAX_SEARCHED_ROWS: Final = 10_000
+#: The rows of a log that show its rate.
+MAX_MEASURED_ROWS: Final = 2_000_000
 #: The name of a clock that may also be that of a channel.
 TEMPERATURE: Final = "t"
 #: A step of this many times the usual one is a gap.
@@ -114,8 +116,8 @@ def measure_period(times: Array) -> float:
 def _read_logs(tables: Tables) -> Iterator[Table]:
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
-        logs = [table] if place is None else (table.rows(rows) for _, rows in group_rows(table, place))
-        yield from (log for log in logs if len(log) >= limits.MIN_WINDOW_SAMPLES)
+        logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
+        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in logs if len(log) >= limits.MIN_WINDOW_SAMPLES)
 
 
 def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
@@ -133,7 +135,7 @@ def _measure_clock(log: Table, place: int, window: float, rate: float | None) ->
         times = read_channel(log, place, None, alone=False)
     else:
         times = notation.read_seconds(log, place, day_first, alone=False)
-        if day_first is None and (shown := day_orders(log.columns[place][[0, -1]]).keys() - {None}):
+        if day_first is None and (shown := day_orders([log.columns[place][0], log.columns[place][-1]]).keys() - {None}):
             day_first = True in shown
     times = times[order_rows(times)]
     ticks = np.diff(np.unique(times))

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.client_files import WITHOUT_EXAMPLES, ClientFolder
@@ -109,6 +111,7 @@ class Tables:
                 yield client if self._folder is None else self._folder.clients[client], table
             else:
                 remarks.name(WITHOUT_EXAMPLES, table.name)
+        self.forget()
 
     def find_origin(self, table: Table) -> str:
         """Return the file or folder at the top to which the table that was read last belongs."""
@@ -160,5 +163,5 @@ def _is_prose(path: Path, reading: Reading, *, has_others: bool) -> bool:
 def _digest(table: Table) -> str:
     total = hashlib.sha256(repr(table.names).encode())
     for cells in table.columns:
-        total.update(repr(cells.tolist()).encode() if cells.dtype == object else cells.tobytes())
+        total.update(repr(cells.tolist()).encode() if cells.dtype == object else np.asarray(cells).tobytes())
     return total.hexdigest()

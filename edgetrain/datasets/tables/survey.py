@@ -8,6 +8,7 @@ from typing import Final, Literal
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.phases import track
 from edgetrain.common.text.answers import in_order, one_spelling
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
@@ -38,6 +39,8 @@ CODE: Final = 3
 MIN_COPIED_ROWS: Final = 30
 #: In a log, a label stays for at least this many rows on average.
 MIN_LOGGED_ROWS: Final = 50
+#: The rows that show whether a table is a log.
+MAX_LOGGED_ROWS: Final = 200_000
 
 
 @dataclass(frozen=True)
@@ -87,7 +90,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
                 raise DataFileInvalid(
                     f"--text-column {labels.name} names the label: expected another one, or --label-column"
                 )
-            is_logged = _resembles_log(table, inputs, place)
+            is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, place)
             surveys = [ColumnSurvey(table.names[at], at in kept, at in free) for at in inputs]
             left_out = {
                 table.describe_column(at): HAS_NO_NAME
@@ -103,7 +106,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
                 counts[text] += count * (plain(text) in labels.texts)
         spellings |= {*map(read_cell_text, distinct(table.columns[place][table.numbers(place).gaps])[0])}
         clients = None if owner is None else distinct(table.columns[owner])[1]
-        for survey in surveys:
+        for survey in track(f"Examining {table.name}", surveys, len(surveys)):
             at = table.place(survey.name, "the columns of the first table, or --ignore-column")
             survey.add(table, at, clients)
             if survey.is_kept or survey.is_text or not have_equal_cells(table, at, place):

@@ -68,6 +68,11 @@ class Grid:
         self._positions: Array = np.empty(0)
         self._values: Array = np.empty((0, len(settings.channels)))
 
+    @property
+    def next_start(self) -> float:
+        """The time at which the next window starts; infinite if a further row will decide that."""
+        return self._origin + self._next / self._settings.rate if len(self._positions) else np.inf
+
     def cut(self, rows: Rows) -> Iterator[Window]:
         """Add rows, and yield the windows that they complete."""
         has_values = ~np.isnan(rows.values).all(1)
@@ -77,11 +82,11 @@ class Grid:
         for begin, end in pairwise(sorted({0, *np.flatnonzero(is_gap).tolist(), len(seconds)})):
             if is_gap[begin]:
                 self._counts[GAPS] += 1
-                yield from self._close()
+                yield from self.close()
             self._append(seconds[begin:end], values[begin:end])
             yield from self._cut_until(self._positions[-1] - self.margin)
         if rows.are_last:
-            yield from self._close()
+            yield from self.close()
 
     def _append(self, seconds: Array, values: Array) -> None:
         if not len(self._positions):
@@ -91,7 +96,8 @@ class Grid:
         self._positions = np.concatenate([self._positions[kept], positions])
         self._values, self._latest = np.concatenate([self._values[kept], values]), seconds[-1]
 
-    def _close(self) -> Iterator[Window]:
+    def close(self) -> Iterator[Window]:
+        """Yield the last windows. Further rows begin anew."""
         if len(self._positions):
             yield from self._cut_until(self._positions[-1] + SLACK)
         self._positions, self._values, self._latest = self._positions[:0], self._values[:0], np.nan
@@ -99,9 +105,18 @@ class Grid:
     def _cut_until(self, position: float) -> Iterator[Window]:
         """Yield the windows whose last sample is not after a position."""
         settings = self._settings
+        if self._next + settings.length - 1 > position:
+            return
+        first = float(self._positions[0])
+        are_samples = first.is_integer() and first <= self._next and (np.diff(self._positions) == 1).all()
+        are_samples = are_samples and not np.isnan(self._values).any()
         while (last := self._next + settings.length - 1) <= position:
-            near = slice(*np.searchsorted(self._positions, [self._next - self.margin, last + self.margin]))
-            samples = self._compute_samples(self._positions[near] - self._next, self._values[near])
+            samples: Array | None
+            if are_samples:
+                samples = self._values[self._next - int(first) :][: settings.length]
+            else:
+                near = slice(*np.searchsorted(self._positions, [self._next - self.margin, last + self.margin]))
+                samples = self._compute_samples(self._positions[near] - self._next, self._values[near])
             if samples is not None:
                 yield self._origin + self._next / settings.rate, samples.astype(np.float32)
             self._next += settings.hop

@@ -31,7 +31,7 @@ def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Itera
         return encode_table(settings, table, origin)
     if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep"):
         first = next(pieces := read_pieces(path, reading))
-        order = RowParser(settings, Counter(), *_read_clock_options(origin)).parse_whole(first)[2]
+        order = RowParser(settings, Counter(), *_read_clock_options(origin)).order_whole(first)[1]
         if (np.diff(order) > 0).all():
             return _encode_pieces(settings, chain([first], pieces), origin)
     return encode_table(settings, read_table(path, reading), origin)

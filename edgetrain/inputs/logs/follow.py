@@ -106,7 +106,7 @@ class LogFollower(Follower):
         reading = replace(make_reading(self.settings, origin.reading or Reading()), encoding=None)
         try:
             table = read_table(path, reading, "\n".join(lines).encode())
-            *_, rows = RowParser(self.settings, Counter(), *_parse_options(origin)).parse_whole(table)
+            _, rows = RowParser(self.settings, Counter(), *_parse_options(origin)).order_whole(table)
         except DataFileInvalid:  # its lines are then named one by one
             return True
         return bool((np.abs(rows - np.sort(rows)) <= MAX_LATE_ROWS).all())

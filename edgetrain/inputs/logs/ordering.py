@@ -26,6 +26,10 @@ SHARED: Final = "Rows that share a time, and were spaced evenly"
 COARSE: Final = "Rows whose times are rounded so much that gaps may not show (save the log with fractions of seconds)"
 
 
+class ClockStandsStill(DataFileInvalid):
+    """Too many rows have nearly the same time. The message does not name their file."""
+
+
 class Rows(NamedTuple):
     """Rising `seconds` [n] with their `values` [n, channels]. If they `are_last`, later rows do not continue them."""
 
@@ -53,7 +57,10 @@ class Timeline:
         """
         newest = float(self._seconds[-1]) if len(self._seconds) else -math.inf
         released, begin = [], 0
-        for row, time in enumerate(seconds.tolist()):
+        is_rising = len(seconds) > 0 and seconds[0] >= newest and (seconds[1:] >= seconds[:-1]).all()
+        if is_rising:
+            newest = float(seconds[-1])
+        for row, time in enumerate([] if is_rising else seconds.tolist()):
             if time >= newest:
                 newest = time
             elif time >= newest - MAX_DELAY * self._period:
@@ -75,7 +82,7 @@ class Timeline:
         order, most = np.argsort(seconds, kind="stable"), limits.MAX_ROWS_AT_ONCE
         seconds = seconds[order]
         if (seconds[most:] - seconds[:-most] <= MAX_DELAY * self._period).any():
-            raise DataFileInvalid(f"over {most:,} rows have nearly the same time: expected a clock that advances")
+            raise ClockStandsStill(f"over {most:,} rows have nearly the same time: expected a clock that advances")
         self._seconds, self._values = seconds, values[order]
 
     def _release(self, before: float) -> Rows:

@@ -63,7 +63,9 @@ class LogReader:
 
     def feed_in_batches(self, table: Table) -> Iterator[Cut]:
         """Do the same as `feed`, in batches of bounded size."""
-        seconds, values = self._parser.parse_piece(table)
+        yield from self._cut_in_batches(table, *self._parser.parse_piece(table))
+
+    def _cut_in_batches(self, table: Table, seconds: Array, values: Array) -> Iterator[Cut]:
         for begin in range(0, len(seconds), size := self._batch_rows):
             yield self._cut(table, seconds[begin : begin + size], values[begin : begin + size])
 
@@ -73,15 +75,20 @@ class LogReader:
 
     def read(self, table: Table) -> Iterator[Cut]:
         """Yield the windows of a whole log, in batches of bounded size. Raises as `feed` does, and also if it has no window."""
-        settings, (seconds, values, _) = self._settings, self._parser.parse_whole(table)
-        size, windows = self._batch_rows, 0
-        for begin in range(0, len(seconds), size):
-            cut = self._cut(table, seconds[begin : begin + size], values[begin : begin + size])
-            if begin + size >= len(seconds):
-                cut = Cut.join([cut, self.finish()])
-            if len(cut):
-                windows += len(cut)
-                yield cut
+        settings, windows = self._settings, 0
+        seconds, rows = self._parser.order_whole(table)
+
+        def cut_all() -> Iterator[Cut]:
+            held: list[Cut] = []
+            for place, values in self._parser.read_values(table, rows):
+                for cut in self._cut_in_batches(table, seconds[place], values):
+                    yield from held
+                    held = [cut]
+            yield Cut.join([*held, self.finish()])
+
+        for cut in filter(len, cut_all()):
+            windows += len(cut)
+            yield cut
         if not windows:
             raise DataFileInvalid(". ".join([explain_no_window(table.where, settings, seconds), *self.list_notes()]))
 
@@ -102,7 +109,7 @@ class LogReader:
 
 def explain_no_window(where: str, settings: Windows, seconds: Array) -> str:
     """Return the message for a log with these times that gives no window."""
-    steps = measure_steps(seconds)
+    steps = measure_steps(seconds[:BATCH_NUMBERS])
     pace = f", about {np.median(steps):.3g} s apart" if len(steps) else ""
     return (
         f"{where} has no whole window (rows: {len(seconds):,}{pace}): expected {settings.length / settings.rate:g} s in which no "

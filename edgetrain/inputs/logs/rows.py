@@ -1,12 +1,14 @@
 """Turn the cells of a log into seconds and values, for training, files and streams alike."""
 
 from collections import Counter
+from collections.abc import Iterator
 from typing import Final
 
 import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
+from edgetrain.common.phases import track
 from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
@@ -24,6 +26,8 @@ UNSORTED: Final = 0.1
 MAX_VALUE: Final = 1e18
 #: No counter of 64 bits reaches it.
 MAX_TIME: Final = 1e20
+#: The values of a whole log that are in memory at once.
+PIECE_CELLS: Final = 2**21
 
 WITHOUT_TIME: Final = "Skipped rows without a time"
 SORTED: Final = "Rows that were sorted by their time"
@@ -47,22 +51,36 @@ class RowParser:
         self._rate = (self._rate or self.settings.rate) if self._rows else None
         self.settings, self.counts, self._waiting = settings, counts, []
 
-    def parse_whole(self, table: Table) -> tuple[Array, Array, Array]:
-        """Return the seconds and the values of a whole log, and the positions of these rows in the table.
+    def order_whole(self, table: Table) -> tuple[Array, Array]:
+        """Return the seconds of a whole log, and the positions of these rows in the table.
 
         Raises:
-            DataFileInvalid: a column is missing, or a cell is invalid.
+            DataFileInvalid: a column is missing, or a time is invalid.
         """
-        times, values = self._read_cells(table, alone=False)
+        self._find_channels(table)
+        times = self._read_times(table, alone=False)
         rows = order_rows(times)
-        if (np.diff(rows) < 0).any():
+        if (rows[1:] < rows[:-1]).any():
             self.counts[SORTED] += len(rows)
-        self._waiting.append((times[rows], values[rows]))
-        return *self.release(is_last=True), rows
+        seconds = times[rows]
+        self._choose_unit(seconds[:PIECE_CELLS])
+        seconds *= SECONDS[self.unit]
+        return seconds, rows
+
+    def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
+        """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
+        size = PIECE_CELLS // len(self.settings.channels)
+        if len(table) <= size:
+            yield slice(None), self._read_values(table, alone=False)[rows]
+            return
+        for begin in track(f"Cutting {table.name}", range(0, len(rows), size), len(rows) // size + 1):
+            place = slice(begin, begin + size)
+            yield place, self._read_values(table.rows(rows[place]), alone=False)
 
     def parse_piece(self, table: Table) -> tuple[Array, Array]:
-        """Return the seconds and the values of further rows. If it raises as `parse_whole` does, none of the rows was taken."""
-        times, values = self._read_cells(table, alone=True)
+        """Return the seconds and the values of further rows. If it raises `DataFileInvalid`, none of the rows was taken."""
+        values = self._read_values(table, alone=True)
+        times = self._read_times(table, alone=True)
         self._waiting.append((times[~np.isnan(times)], values[~np.isnan(times)]))
         return self.release(is_last=False)
 
@@ -71,14 +89,16 @@ class RowParser:
         nothing = np.empty(0), np.empty((0, len(self.settings.channels)))
         times, values = map(np.concatenate, zip(nothing, *self._waiting, strict=True))
         if self._unit is None:
-            steps = measure_steps(times)[:FIRST_STEPS]
-            if len(steps) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
+            if len(measure_steps(times)) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
                 self._waiting = [(times, values)]
                 return nothing
-            if len(steps):
-                self._unit = choose_unit(float(np.median(steps)), self.settings.rate, self.settings.time_unit)
+            self._choose_unit(times)
         self._waiting = []
         return times * SECONDS[self.unit], values
+
+    def _choose_unit(self, times: Array) -> None:
+        if self._unit is None and len(steps := measure_steps(times)[:FIRST_STEPS]):
+            self._unit = choose_unit(float(np.median(steps)), self.settings.rate, self.settings.time_unit)
 
     @property
     def unit(self) -> TimeUnit:
@@ -111,15 +131,21 @@ class RowParser:
             )
         return place
 
-    def _read_cells(self, table: Table, *, alone: bool) -> tuple[Array, Array]:
-        settings = self.settings
-        places = [table.place(name, "all of the task's channels") for name in settings.channels]
-        values = np.stack([read_channel(table, place, settings.decimal, alone=alone) for place in places], 1)
+    def _find_channels(self, table: Table) -> list[int]:
+        return [table.place(name, "all of the task's channels") for name in self.settings.channels]
+
+    def _read_values(self, table: Table, *, alone: bool) -> Array:
+        places = self._find_channels(table)
+        values = np.stack([read_channel(table, place, self.settings.decimal, alone=alone) for place in places], 1)
         for row, channel in np.argwhere(np.abs(values) > MAX_VALUE)[:1]:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
+        return values
+
+    def _read_times(self, table: Table, *, alone: bool) -> Array:
+        settings = self.settings
         if (place := self.find_clock(table)) is None:
             self._unit, self._rows = "s", self._rows + len(table)
-            return np.arange(self._rows - len(table), self._rows) / (self._rate or settings.rate), values
+            return np.arange(self._rows - len(table), self._rows) / (self._rate or settings.rate)
         notation = self._notation or Notation.detect(table, place)
         if notation is None or notation.form == "number":
             times = read_channel(table, place, settings.decimal, alone=alone)
@@ -130,7 +156,7 @@ class RowParser:
             times, self._unit = notation.read_seconds(table, place, settings.day_first, alone=alone), "s"
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
-        return times, values
+        return times
 
 
 def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool) -> Array:

@@ -12,6 +12,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.numbers import Cell
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.clocks import NAME
@@ -21,7 +22,6 @@ from edgetrain.inputs.tables.values import DateRule, read_seconds
 
 #: Minutes and seconds, which is all that a spreadsheet shows of a time with fractions.
 MINUTES: Final = re.compile(r"(\d\d?):(\d\d)[.,](\d+)")
-ISO: Final = re.compile(r"[12]\d{3}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d{1,9})?")
 #: The steps of a clock that show its unit.
 FIRST_STEPS: Final = 7
 #: The task's unit holds while it gives the task's rate to within this factor.
@@ -53,9 +53,7 @@ class Notation:
     def read_seconds(self, table: Table, place: int, day_first: bool | None, *, alone: bool) -> Array:
         """Return a column that is not one of numbers as seconds, with NaN for empty cells, or raise `DataFileInvalid`."""
         if self.form == "minutes":
-            return np.array([_read_minutes(table, row, place) for row in range(len(table))])
-        if len(table) > 1 and (quick := self._read_iso(table.columns[place])) is not None:
-            return quick
+            return np.array([_read_minutes(table, row, place, cell) for row, cell in enumerate(table.columns[place])])
         return read_seconds(table, place, DateRule(day_first, self.zone, needs_day=self.form == "date", alone=alone))
 
     def format(self, seconds: float, unit: TimeUnit) -> float | str:
@@ -67,19 +65,6 @@ class Notation:
             moment = moment.replace(tzinfo=timezone(timedelta(seconds=offset)))
         text = moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
         return text[{"date": 0, "time": len("2000-01-01T"), "minutes": len("2000-01-01T00:")}[self.form] :]
-
-    def _read_iso(self, cells: Array) -> Array | None:
-        """Return the seconds of dates in ISO 8601 that all have the log's zone, ten times as fast; otherwise None."""
-        if cells.dtype.kind != "T":
-            return None
-        zone = "Z" if self.zone == "+00:00" and cells[0].endswith("Z") else self.zone or ""
-        texts = [text.removesuffix(zone) for text in cells.tolist()]
-        if not all(map(ISO.fullmatch, texts)):
-            return None
-        try:
-            return np.asarray((np.array(texts, "datetime64[us]") - np.datetime64(START)) / np.timedelta64(1, "s"))
-        except ValueError:  # the slow reader names the row
-            return None
 
 
 def list_named_clocks(table: Table, taken: Collection[str]) -> list[int]:
@@ -106,8 +91,7 @@ def choose_unit(step: float, rate: float, usual: TimeUnit | None) -> TimeUnit:
     return min(USUAL_UNITS, key=measure_distance)
 
 
-def _read_minutes(table: Table, row: int, place: int) -> float:
-    cell = table.columns[place][row]
+def _read_minutes(table: Table, row: int, place: int, cell: Cell) -> float:
     if match := MINUTES.fullmatch(read_cell_text(cell)):
         return 60 * int(match[1]) + float(f"{match[2]}.{match[3]}")
     if is_gap(cell, table.missing):

@@ -15,6 +15,8 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.classes import LONGEST
 from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.values import BOOLEANS
+from edgetrain.inputs.tables.blocks import decode_cells, view_bytes
+from edgetrain.inputs.tables.packed import Cells, PackedColumn
 
 #: Cells without a value, in the notation of programs and spreadsheets, in lower case.
 GAP: Final = re.compile(r"|[?.-]|--|[-+]?nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
@@ -24,6 +26,10 @@ NO_NUMBER: Final = ("none", "nil")
 TEXT: Final = re.compile(r"[a-df-zA-DF-Z:/]")
 #: A number that may be a whole one with a thousands separator.
 THOUSANDS: Final = re.compile(r"[-+]?[1-9]\d{0,2}[.,]\d{3}")
+#: The first rows of a large column, which mostly show what it has.
+FIRST_ROWS: Final = 10_000
+#: A packed column remembers its different cells if their positions fit into 16 bits.
+MAX_INDEXED: Final = 2**16
 
 
 @dataclass(frozen=True)
@@ -73,13 +79,53 @@ def is_number(cell: Cell) -> bool:
     return number_in(cell, ".") is not None or number_in(cell, ",") is not None
 
 
-def distinct(cells: Array) -> tuple[list[Cell], npt.NDArray[np.intp]]:
+def distinct(cells: Cells) -> tuple[list[Cell], npt.NDArray[np.intp]]:
     """Return the different cells in the order of their first occurrence, and each cell's position among them."""
+    if isinstance(cells, PackedColumn):
+        different, codes = cells.indexed or _index_pieces(cells)
+        return [*different], codes.astype(np.intp, copy=False)
     every = cells.tolist()
     places = dict(zip(dict.fromkeys(every), count(), strict=False))
     if cells.dtype == object and any(isinstance(cell, datetime) and cell.tzinfo for cell in places):
         return every, np.arange(len(every))  # one moment in two zones is equal, but has two times of day
     return [*places], np.fromiter(map(places.__getitem__, every), np.intp, len(every))
+
+
+def _index_pieces(cells: PackedColumn) -> tuple[list[Cell], Array]:
+    """Compute `distinct` piece by piece, and let the column remember a small result."""
+    places: dict[Cell, int] = {}
+    codes = np.empty(len(cells), np.intp)
+    begin = 0
+    for part in cells.read_parts():
+        if part.dtype == object:
+            return distinct(np.array(cells.tolist(), object))
+        keys = part.astype("S8").view(np.uint64) if part.dtype.kind == "S" and part.itemsize <= 8 else part
+        is_new = np.append(True, keys[1:] != keys[:-1])  # the labels of logs stay for many rows
+        _, firsts, own_codes = np.unique(keys[is_new], return_index=True, return_inverse=True)
+        order = np.argsort(firsts)
+        in_column = np.empty(len(order), np.intp)
+        different = decode_cells(part[is_new][firsts[order]]).tolist()
+        in_column[order] = [places.setdefault(cell, len(places)) for cell in different]
+        codes[begin : begin + len(part)] = in_column[own_codes][is_new.cumsum() - 1]
+        begin += len(part)
+    if len(places) < MAX_INDEXED:
+        cells.indexed = [*places], codes.astype(np.min_scalar_type(len(places)))
+    return [*places], codes
+
+
+def get_content(cells: Cells) -> str | None:
+    """Return the `content` of a packed column, and None for any other."""
+    return cells.content if isinstance(cells, PackedColumn) else None
+
+
+def find_proven_marks(cells: Cells) -> dict[Mark, str]:
+    """Return the `proofs` of a whole column."""
+    content = get_content(cells)
+    if content in ("unmarked", "codes"):
+        return {}
+    if content is not None and (first := next(filter(None, (proofs([one]) for one in cells[:FIRST_ROWS])), None)):
+        return first
+    return proofs(distinct(cells)[0])
 
 
 def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
@@ -93,8 +139,17 @@ def proofs(cells: Iterable[Cell]) -> dict[Mark, str]:
     return found
 
 
-def plain_numbers(cells: Array, missing: Collection[str]) -> Numbers | None:
-    """Return a column whose cells are all empty or numbers as Python writes them, quickly; otherwise None."""
+def plain_numbers(cells: Cells, missing: Collection[str], mark: Mark | None = ".") -> Numbers | None:
+    """Return a column whose cells are all empty or plain numbers with this decimal mark, if that is quick; otherwise None."""
+    if isinstance(cells, PackedColumn):
+        if cells.content is None or cells.content not in ("unmarked", mark):
+            return None
+        values = cells.read_values()
+        if codes := gap_numbers(missing):
+            values[np.isin(values, codes)] = np.nan
+        return Numbers(values, np.isnan(values))
+    if mark != ".":
+        return None
     try:
         values = (np.where(cells == "", "nan", cells) if cells.dtype.kind == "T" else cells).astype(np.float64)
     except (TypeError, ValueError):
@@ -103,8 +158,14 @@ def plain_numbers(cells: Array, missing: Collection[str]) -> Numbers | None:
     return None if np.isinf(values).any() else Numbers(np.where(gaps, np.nan, values), gaps)
 
 
-def parse_numbers(cells: Array, mark: Mark, missing: Collection[str]) -> Numbers:
+def parse_numbers(cells: Cells, mark: Mark, missing: Collection[str]) -> Numbers:
     """Return a column's numbers, read with this decimal mark."""
+    if isinstance(cells, PackedColumn):
+        if (quick := plain_numbers(cells, missing, mark)) is not None:
+            return quick
+        if cells.content == "codes" and not any(TEXT.search(text) and re.search(r"\d", text) for text in missing):
+            gaps = np.concatenate([view_bytes(part)[:, 0] == 0 for part in cells.read_parts()])
+            return Numbers(np.broadcast_to(np.nan, len(cells)), gaps)
     different, codes = distinct(cells)
     values = np.array([number_with_mark(cell, mark) for cell in different], np.float64)
     gaps = np.isin(values, gap_numbers(missing))
@@ -113,6 +174,8 @@ def parse_numbers(cells: Array, mark: Mark, missing: Collection[str]) -> Numbers
     words = [at for at in others if not gaps[at]]
     if len(others) < len(values) and all(read_cell_text(different[at]).lower() in NO_NUMBER for at in words):
         gaps[words] = True
+    if len(others) == len(values):
+        return Numbers(np.broadcast_to(np.nan, len(codes)), gaps[codes])
     return Numbers(np.where(gaps, np.nan, values)[codes], gaps[codes])
 
 

@@ -7,6 +7,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
+from edgetrain.inputs.tables.cells import FIRST_ROWS
 
 IS_CLOCK: Final = "it is a clock, and later rows will have other times"
 #: Names of clocks, perhaps with a unit. Durations such as `reaction_time` are measurements.
@@ -36,8 +37,10 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
     signs = bool(NAME.fullmatch(plain(name))) + are_unix_times(values)
     if signs:
         return signs > 1 or is_in_order(values, clients)
+    if is_strict or (_compute_steps(values[:FIRST_ROWS], None if clients is None else clients[:FIRST_ROWS]) < 0).any():
+        return False
     steps = _compute_steps(values, clients)
-    if is_strict or len(steps) < MIN_EVEN_STEPS or (steps < 0).any():
+    if len(steps) < MIN_EVEN_STEPS or (steps < 0).any():
         return False
     usual = np.median(steps)
     return bool(np.mean(np.abs(steps - usual) < JITTER * usual) >= EVEN_SHARE)
@@ -45,8 +48,7 @@ def is_clock(name: str, values: Array, clients: Array | None = None, *, is_stric
 
 def are_unix_times(values: Array) -> bool:
     """Return whether all numbers could be the time since 1970, in one unit."""
-    values = values[~np.isnan(values)]
-    low, high = (values.min(), values.max()) if len(values) else (0, 0)
+    low, high = (np.fmin.reduce(values), np.fmax.reduce(values)) if len(values) else (0, 0)
     return any(UNIX_TIMES[0] < low / unit and high / unit < UNIX_TIMES[1] for unit in UNITS)
 
 

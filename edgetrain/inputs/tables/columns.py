@@ -9,9 +9,10 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.phases import track
 from edgetrain.contracts.columns import column_entries, columns_document
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import distinct, proofs
+from edgetrain.inputs.tables.cells import distinct, find_proven_marks
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table
@@ -62,7 +63,7 @@ class Number:
         bare, remedy = without_unit(table, place, self.unit), "" if self.mean is None else for_gaps()
         rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
         takes_flags = 0 <= (self.mean or 0) <= 1
-        if alone or ((self.decimal or self.thousands) and not proofs(distinct(bare.columns[place])[0])):
+        if alone or ((self.decimal or self.thousands) and not find_proven_marks(bare.columns[place])):
             numbers = read_numbers(bare, place, rule, remedy, takes_flags=takes_flags)
         else:
             numbers = (bare.flags(place) if takes_flags else None) or bare.require_numbers(place, remedy)
@@ -260,7 +261,7 @@ class Columns:
                 f"{MAX_TEXT_INPUTS // self.text_inputs:,} rows; divide the table, or train a task whose Text has fewer `buckets`"
             )
         x, begin = np.empty((len(table), self.width), np.float32), 0
-        for column, place in zip(self.columns, places, strict=True):
+        for column, place in track(f"Encoding {table.name}", zip(self.columns, places, strict=True), len(places)):
             inputs, gaps = column.encoded(table, place, alone=alone)
             if not column.gaps and not isinstance(column, Text):
                 table.note(f"Gaps in {table.describe_column(place)} {UNMARKED_GAPS}", gaps)

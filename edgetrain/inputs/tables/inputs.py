@@ -33,7 +33,7 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
     values = values[~np.isnan(values)]
     if len(values) < COUNTED:
         return None if is_strict or name else "it has no name"
-    if (values % 1).any():
+    if (values != np.floor(values)).any():
         return "it has times or days, such as " + repr(padded) if (padded := _find_clock_cell(table, place)) else None
     steps, count = np.diff(values), len(np.unique(values))
     if (steps == 1).all() and (values[0] in (0, 1) or not is_strict):

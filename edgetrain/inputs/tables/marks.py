@@ -4,10 +4,8 @@ import math
 from dataclasses import dataclass, field
 from typing import Final
 
-import numpy as np
-
 from edgetrain.common.text.numbers import OTHER, Cell, Mark
-from edgetrain.inputs.tables.cells import number_with_mark
+from edgetrain.inputs.tables.cells import get_content, number_with_mark
 from edgetrain.inputs.tables.table import Table
 
 #: How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain. Large outliers are
@@ -86,16 +84,13 @@ class WrittenMarks:
         if column.dtype.kind == "f":
             return
         self.has_semicolons = self.has_semicolons or table.separator == ";"
-        texts = (
-            column
-            if column.dtype.kind == "T"
-            else np.array([cell if isinstance(cell, str) else "" for cell in column], "T")
-        )
         for mark in OTHER:
-            rows = np.flatnonzero((np.strings.find(texts, mark) >= 0) & ~np.isnan(values))
-            if len(rows):  # a table's column has one decimal mark
-                is_decimal = number_with_mark(texts[rows[0]], mark) == values[rows[0]]
-                (self.decimal if is_decimal else self.thousands).add(mark)
+            if get_content(column) not in (None, mark):
+                continue
+            for cell, value in zip(column, values, strict=True):
+                if isinstance(cell, str) and mark in cell and not math.isnan(value):
+                    (self.decimal if number_with_mark(cell, mark) == value else self.thousands).add(mark)
+                    break  # a table's column has one decimal mark
 
     @property
     def common(self) -> tuple[Mark | None, Mark | None]:

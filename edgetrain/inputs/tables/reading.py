@@ -6,28 +6,31 @@ A row is left out only if the file's structure shows that it is not an example, 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.spool import Spool
 from edgetrain.common.text.answers import EVERY
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Mark
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.blocks import SPACE, Block, encode_cells, view_bytes
 from edgetrain.inputs.tables.cells import NO_NUMBER, is_gap, is_number, read_cell_text
 from edgetrain.inputs.tables.headers import Header, choose_sheet, is_of_numbers, read_header, recurs
+from edgetrain.inputs.tables.packed import Cells
+from edgetrain.inputs.tables.packing import pack_columns
+from edgetrain.inputs.tables.parsed_files import recall
 from edgetrain.inputs.tables.renaming import apply_renames
-from edgetrain.inputs.tables.sheets import Row, Sheet, read_sheets
+from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, read_sheets
 from edgetrain.inputs.tables.table import Table, format_lines
 from edgetrain.inputs.tables.totals import Totals, without_totals
 
-#: A whole table is in memory: with ten columns it takes some 1,000 MB.
-MAX_ROWS: Final = 2_000_000
-#: Rows that are Python objects at a time, which take much more memory than arrays.
-BLOCK: Final = 2_048
+#: The memory that a short cell takes in an array of text.
+CELL_BYTES: Final = 16
 #: Rows of units or descriptions that may be between the names and the first example.
 DESCRIPTIONS: Final = 2
 #: A unit in such a row.
@@ -89,12 +92,20 @@ def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_c
     Raises:
         NoTable: it has none.
         TooWide: text has more than `max_columns`.
-        DataFileInvalid: it is damaged or too long, a row has another width, or it has two readings; the message names the remedy.
+        DataFileInvalid: it is damaged, a row has another width, or it has two readings; the message names the remedy.
     """
     layout = find_layout(path, reading, body, max_columns=max_columns)
-    notes: list[tuple[str, str]] = []
-    table = build_table(path, reading, layout, read_rows(path, reading, layout, notes))
-    table.notes.extend(notes)
+
+    def parse(spool: Spool) -> Table:
+        skipped = Skipped()
+        return join_pieces(path, reading, layout, read_rows(reading, layout, skipped), skipped, spool)
+
+    if body is None and reading.measured is None and (sheet := layout.sheet).pieces is not None:
+        question = sheet.encoding, sheet.separator, sheet.doubt, layout.header, layout.begin, reading.is_log
+        table = recall(path, question, parse)
+    else:
+        table = parse(Spool())
+    table = reading.apply(replace(table, notes=[*table.notes]))
     totals = reading.totals or (None if reading.measured is None else "keep")
     return apply_renames(without_totals(table, totals), reading.rename_columns, reading.rename_values)
 
@@ -124,22 +135,30 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
     )
 
 
-def read_rows(path: Path, reading: Reading, layout: Layout, notes: list[tuple[str, str]]) -> Iterator[Row]:
-    """Yield all rows of a file. If a log's last line is cut off, it is named in `notes` instead."""
+def read_rows(reading: Reading, layout: Layout, skipped: Skipped) -> Iterator[Rows]:
+    """Yield a file's rows in pieces. If a log's last line is cut off, it is added to `skipped` instead."""
     sheet = layout.sheet
+    pieces = [[*sheet.rows()]] if sheet.pieces is None else sheet.pieces(layout.begin)
     if not (reading.is_log and sheet.separator):
-        yield from sheet.rows()
+        yield from pieces
         return
-    before: Row | None = None
-    last: Row | None = None
-    for row in (row for row in sheet.rows() if row[1]):
-        if last is not None:
-            yield last
-        before, last = last, row
-    if before and last and before[0] > layout.begin and _is_cut_off(last, before, layout.header):
-        notes.extend(_notes(path, sheet, {CUT_OFF: [last[0]]}))
-    elif last:
-        yield last
+    held: Rows = []
+    last: list[Row] = []
+    for piece in pieces:
+        rows = piece if isinstance(piece, Block) else [row for row in piece if row[1]]
+        if len(rows):
+            if len(held):
+                yield held
+            held = rows
+            last = [*last, *_list_rows(rows[-2:])][-2:]
+    if len(last) > 1 and last[0][0] > layout.begin and _is_cut_off(last[1], last[0], layout.header):
+        skipped[CUT_OFF] = [last[1][0]]
+        held = held[:-1]
+    yield held
+
+
+def _list_rows(rows: Rows) -> list[Row]:
+    return rows.list_rows() if isinstance(rows, Block) else rows
 
 
 def _is_cut_off(row: Row, before: Row, header: Header) -> bool:
@@ -154,18 +173,72 @@ def _is_cut_off(row: Row, before: Row, header: Header) -> bool:
 
 
 def build_table(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row]) -> Table:
-    """Return these rows of a file as a table.
+    """Return these rows of a file as a table, or raise `DataFileInvalid` if one has another width."""
+    return reading.apply(join_pieces(path, reading, layout, [[*rows]], Skipped(), Spool()))
 
-    Raises:
-        DataFileInvalid: they are too many, or one has another width.
-    """
-    sheet, header, skipped = layout.sheet, layout.header, Skipped()
-    lines, columns = _columns(path, sheet, len(header.names), select_rows(path, reading, layout, rows, skipped))
-    table = Table(
+
+def join_pieces(
+    path: Path, reading: Reading, layout: Layout, pieces: Iterable[Rows], skipped: Skipped, spool: Spool
+) -> Table:
+    """Return pieces of a file as a table, to which `reading` is yet to be applied. Raises as `build_table` does."""
+    sheet, header = layout.sheet, layout.header
+    width = len(header.names)
+    selected = (_select_piece(path, reading, layout, piece, skipped) for piece in pieces)
+    first, *second = [*islice(selected, 2)] or [[]]
+    columns: Sequence[Cells]
+    if isinstance(first, list) and not second and spool.reserve(CELL_BYTES * width * len(first)):
+        lines = np.array([line for line, _ in first], np.int64)
+        columns = [
+            np.array([cells[at] for _, cells in first], "T" if sheet.separator else object) for at in range(width)
+        ]
+    else:
+        blocks = (_make_block(piece, sheet) for piece in chain([first], second, selected) if len(piece))
+        lines, columns = pack_columns(blocks, width, spool)
+    return Table(
         str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, sheet.separator,
         units=layout.units, notes=[*layout.notes, *_notes(path, sheet, skipped)], doubt=sheet.doubt,
     )  # fmt: skip
-    return reading.apply(table)
+
+
+def _make_block(rows: Rows, sheet: Sheet) -> Block:
+    if isinstance(rows, Block):
+        return rows
+    lines, cells = zip(*rows, strict=True)
+    columns = zip(*cells, strict=True)
+    return Block(np.array(lines), [encode_cells(one) if sheet.separator else np.array(one, object) for one in columns])
+
+
+def _select_piece(path: Path, reading: Reading, layout: Layout, piece: Rows, skipped: Skipped) -> Rows:
+    """Apply `select_rows` to a piece. Of a block, it sees only the rows that it might leave out."""
+    if isinstance(piece, list) or len(piece.columns) != len(layout.header.names):
+        return [*select_rows(path, reading, layout, _list_rows(piece), skipped)]
+    is_doubtful = _find_doubtful_rows(piece, layout.header)
+    if not is_doubtful.any():
+        return piece
+    kept = [line for line, _ in select_rows(path, reading, layout, piece[is_doubtful].list_rows(), skipped)]
+    return piece[~is_doubtful | np.isin(piece.lines, kept)]
+
+
+def _find_doubtful_rows(block: Block, header: Header) -> Array:
+    """Return which rows may be empty, a remark, or the names again."""
+    last = max((at for at, name in enumerate(header.names) if name), default=0)
+    cells, name = block.columns[last], header.names[last]
+    is_doubtful = ~_find_filled(cells)
+    if is_doubtful.any() and all(header.names):
+        is_empty = cells == b"" if cells.dtype.kind == "S" else is_doubtful
+        is_doubtful = is_empty & (np.sum([*map(_find_filled, block.columns)], 0) < 2)
+    if cells.dtype.kind != "f":
+        is_doubtful |= cells == (name.encode() if cells.dtype.kind == "S" else name)
+    return is_doubtful
+
+
+def _find_filled(cells: Array) -> Array:
+    """Return which cells certainly have more than spaces."""
+    if cells.dtype.kind == "S":
+        return np.asarray(view_bytes(cells)[:, 0].view(np.int8) > SPACE)  # bytes beyond ASCII are negative
+    if cells.dtype.kind == "f":
+        return np.asarray(~np.isnan(cells))
+    return np.array([bool(read_cell_text(cell)) for cell in cells.tolist()], np.bool_)
 
 
 def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row], skipped: Skipped) -> Iterator[Row]:
@@ -260,17 +333,3 @@ def _is_remark(texts: Sequence[str], width: int, cells: int) -> bool:
     parts = SEPARATORS.split(texts[0])
     is_row = "\n" in texts[0] or (len(parts) >= width and any(map(is_number, parts)))
     return len(texts) == 1 and width > 2 - (cells == 1) and not is_number(texts[0]) and not is_row  # input, label
-
-
-def _columns(path: Path, sheet: Sheet, width: int, rows: Iterable[Row]) -> tuple[Array, list[Array]]:
-    """Return the rows' lines, and each column's cells."""
-    kind = np.dtypes.StringDType() if sheet.separator else object
-    lines, blocks = [np.empty(0, np.int64)], [[np.empty(0, kind)] for _ in range(width)]
-    while block := [*islice(rows, BLOCK)]:
-        numbers, cells = zip(*block, strict=True)
-        if BLOCK * (len(lines) - 1) + len(block) > MAX_ROWS:
-            raise DataFileInvalid(f"{path} has too many rows: expected at most {MAX_ROWS:,} in a file")
-        lines.append(np.array(numbers))
-        for parts, column in zip(blocks, zip(*cells, strict=True), strict=True):
-            parts.append(np.array(column, kind))
-    return np.concatenate(lines), [np.concatenate(blocks.pop(0)) for _ in range(width)]

@@ -3,16 +3,24 @@
 import csv
 import io
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from importlib.util import find_spec
+from itertools import chain, islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
+import numpy as np
+
+from edgetrain.common.array_types import Array
 from edgetrain.common.installation import install_command
-from edgetrain.common.text.code_pages import decode_known
+from edgetrain.common.phases import track
+from edgetrain.common.text.code_pages import TextEncoding, find_encoding
 from edgetrain.common.text.numbers import Cell
 from edgetrain.errors import DataFileInvalid, ExtraMissing
+from edgetrain.inputs.tables.blocks import Block, encode_cells, split_text
+from edgetrain.inputs.tables.blocks import Row as Row
 
 if TYPE_CHECKING:
     from _csv import Reader
@@ -25,12 +33,18 @@ SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[;,\t|]*\r?\n?', re.IGNORECASE)
 QUOTES_FIRST: Final = re.compile(r'[^\r\n]*[\r\n]+"')
 WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 PARQUET: Final = b"PAR1"
-#: Fewest characters that are split into lines at a time.
-PART: Final = 1 << 16
+#: The characters at the beginning of a text that show its separators.
+HEAD_CHARACTERS: Final = 2**20
+#: A file is read in pieces of about this size. Python is faster than NumPy for fewer lines than `MIN_BLOCK_LINES`.
+PIECE_CHARACTERS: Final = 2**22
+MIN_BLOCK_LINES: Final = 256
 #: Rows that are read from a Parquet file at a time.
 PARQUET_ROWS: Final = 1_000
+#: Whole numbers below this keep all their digits as floats.
+MAX_WHOLE: Final = 1e15
 
-Row = tuple[int, Sequence[Cell]]
+#: Consecutive rows of a file.
+Rows = Block | list[Row]
 
 
 class TooWide(DataFileInvalid):
@@ -57,6 +71,9 @@ class Sheet:
     unit: str = "row"
     #: Whether the second line begins with a quote, as R's row names do.
     quotes_first: bool = False
+    encoding: str = ""
+    #: Yields the rows after a line in pieces of bounded size. Without it, they are in memory anyway.
+    pieces: Callable[[int], Iterator[Rows]] | None = None
 
 
 def read_sheets(
@@ -75,7 +92,7 @@ def read_sheets(
         TooWide: text has more than `max_columns`.
         DataFileInvalid: the file is damaged, or is not a table.
     """
-    with path.open("rb") if body is None else io.BytesIO(body) as opened:
+    with _open_bytes(path, body) as opened:
         beginning = opened.read(4)
     if body is not None and beginning in (*WORKBOOKS, PARQUET):
         raise DataFileInvalid(f"{path} is a workbook or a Parquet file: expected CSV")
@@ -87,29 +104,34 @@ def read_sheets(
     if beginning in WORKBOOKS:
         return _workbook(path)
     if beginning == PARQUET:
-        return [Sheet(path.name, lambda: _parquet_rows(path))]
-    text, doubt = decode_known(path.read_bytes() if body is None else body, str(path), encoding, known)
+        return [Sheet(path.name, lambda: _parquet_rows(path), pieces=partial(_read_parquet_pieces, path))]
+    with _open_bytes(path, body) as opened:
+        found = find_encoding(opened, str(path), encoding, known)
+    text = _Text(path, body, found, max_columns)
     if max_columns is not None:
-        _check_width(path, text, max_columns)
-    named = SEPARATOR_LINE.match(text)
-    separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in text)])
+        with text.open() as lines:
+            _check_width(path, lines, max_columns)
+    with text.open() as lines:
+        head = lines.read(HEAD_CHARACTERS)
+    named = SEPARATOR_LINE.match(head)
+    separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in head)])
     return [
         Sheet(
             path.name,
-            make_text_rows(path, lambda: _lines(text), one, max_columns),
+            partial(text.read_rows, one),
             one,
-            doubt,
+            found.doubt,
             "line",
-            QUOTES_FIRST.match(text) is not None,
+            QUOTES_FIRST.match(head) is not None,
+            found.name,
+            partial(text.read_pieces, one),
         )
         for one in separators
     ]
 
 
-def is_text(path: Path) -> bool:
-    """Return whether a file is neither a workbook nor a Parquet file."""
-    with path.open("rb") as opened:
-        return opened.read(len(PARQUET)) not in (*WORKBOOKS, PARQUET)
+def _open_bytes(path: Path, body: bytes | None) -> BinaryIO:
+    return path.open("rb") if body is None else io.BytesIO(body)
 
 
 def split_cells(lines: Iterable[str], separator: str) -> "Reader":
@@ -117,9 +139,9 @@ def split_cells(lines: Iterable[str], separator: str) -> "Reader":
     return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
 
-def _check_width(path: Path, text: str, max_columns: int) -> None:
+def _check_width(path: Path, lines: Iterable[str], max_columns: int) -> None:
     """Refuse a line with too many separators outside quotes, before any cell is read."""
-    for number, line in enumerate(_lines(text), 1):
+    for number, line in enumerate(lines, 1):
         if len(line) < max_columns:
             continue
         unquoted = re.sub(r'"[^"]*"', "", line)
@@ -127,33 +149,77 @@ def _check_width(path: Path, text: str, max_columns: int) -> None:
             raise TooWide(f"{path}, line {number}", count + 1, max_columns)
 
 
-def make_text_rows(
-    path: Path, read_lines: Callable[[], Iterable[str]], separator: str, max_columns: int | None = None
-) -> Callable[[], Iterator[Row]]:
-    """Return a function that yields the numbered rows of a text, from its lines with their ends."""
+@dataclass(frozen=True)
+class _Text:
+    """The text in a file, or in `body`."""
 
-    def rows() -> Iterator[Row]:
-        lines = split_cells(read_lines(), separator)
+    path: Path
+    body: bytes | None
+    encoding: TextEncoding
+    max_columns: int | None
+
+    def open(self) -> io.TextIOWrapper:
+        """Open it. Its lines keep their ends, of any kind."""
+        file = _open_bytes(self.path, self.body)
+        file.seek(self.encoding.mark)
+        return io.TextIOWrapper(file, self.encoding.name, "replace", newline="")
+
+    def read_rows(self, separator: str) -> Iterator[Row]:
+        """Yield all rows."""
+        with self.open() as lines:
+            yield from self._split_rows(lines, separator, 0)
+
+    def read_pieces(self, separator: str, begin: int) -> Iterator[Rows]:
+        """Yield the rows after line `begin`, as blocks where they are regular."""
+        size = self.path.stat().st_size if self.body is None else len(self.body)
+        with self.open() as file:
+            done = 0
+            if first := self._split_piece("".join(islice(file, begin)), file, separator, done):
+                done = first[-1][0]
+            if done > begin:  # the first row has several lines
+                yield first
+            texts = iter(lambda: file.read(PIECE_CHARACTERS) + file.readline(), "")
+            for text in track(f"Reading {self.path.name}", texts, size, file.buffer.tell):
+                lines = _count_line_ends(text)
+                block = split_text(text, separator, done + 1) if lines >= MIN_BLOCK_LINES else None
+                if block is not None and (self.max_columns is None or len(block.columns) <= self.max_columns):
+                    done += lines
+                    yield block
+                else:
+                    rows = self._split_piece(text, file, separator, done)
+                    done = rows[-1][0]
+                    yield rows
+
+    def _split_piece(self, text: str, rest: Iterable[str], separator: str, lines_before: int) -> list[Row]:
+        """Return the rows that begin in whole lines of text. The last one may go on in the `rest`."""
+        lines = [*io.StringIO(text, newline="")]
+        rows = []
+        for row in self._split_rows(chain(lines, rest), separator, lines_before) if lines else ():
+            rows.append(row)
+            if row[0] >= lines_before + len(lines):
+                break
+        return rows
+
+    def _split_rows(self, lines: Iterable[str], separator: str, lines_before: int) -> Iterator[Row]:
+        reader = split_cells(lines, separator)
         try:
-            for cells in lines:
-                if max_columns is not None and len(cells) > max_columns:  # over several lines, or between spaces
-                    raise TooWide(f"{path}, line {lines.line_num}", len(cells), max_columns)
-                yield lines.line_num, cells
+            for cells in reader:
+                line = lines_before + reader.line_num
+                if self.max_columns is not None and len(cells) > self.max_columns:  # over lines, or between spaces
+                    raise TooWide(f"{self.path}, line {line}", len(cells), self.max_columns)
+                yield line, cells
         except csv.Error as error:
             raise DataFileInvalid(
-                f"{path}, line {lines.line_num}: {error}: an earlier quote may not be closed, or a text is too long for CSV"
+                f"{self.path}, line {lines_before + reader.line_num}: {error}: an earlier quote may not be closed, or a text is too "
+                "long for CSV"
             ) from error
 
-    return rows
 
-
-def _lines(text: str) -> Iterator[str]:
-    """Yield lines with any kind of line end. (A `StringIO` with all of a large text would take four times its memory.)"""
-    begin = 0
-    while begin < len(text):
-        end = text.find("\n", begin + PART) + 1 or len(text)
-        yield from io.StringIO(text[begin:end], newline="")
-        begin = end
+def _count_line_ends(text: str) -> int:
+    count = text.count("\n")
+    if "\r" in text:
+        count += text.count("\r") - text.count("\r\n")
+    return count
 
 
 def _workbook(path: Path) -> list[Sheet]:
@@ -185,6 +251,40 @@ def _parquet_rows(path: Path) -> Iterator[Row]:
         raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
 
 
+def _read_parquet_pieces(path: Path, begin: int) -> Iterator[Rows]:
+    """Yield the rows after the one with this number. The names are row 0."""
+    from pyarrow import ArrowException
+
+    file = _parquet(path)
+    if begin or file.metadata.num_rows < MIN_BLOCK_LINES:
+        rows = _parquet_rows(path)
+        yield from iter(lambda: [*islice(rows, PARQUET_ROWS)], [])
+        return
+    number = 0
+    size = PIECE_CHARACTERS // (8 * len(file.schema_arrow)) + 1
+    batches = file.iter_batches(size, use_threads=False)
+    try:
+        for batch in track(f"Reading {path.name}", batches, file.metadata.num_rows // size + 1):
+            yield Block(number + 1 + np.arange(len(batch)), [*map(_convert_to_array, batch.columns)])
+            number += len(batch)
+    except (ArrowException, OSError) as error:
+        raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
+
+
+def _convert_to_array(column: Any) -> Array:
+    """Return a Parquet file's column as that of a `Block`."""
+    from pyarrow import types
+
+    if types.is_floating(column.type) or types.is_integer(column.type):
+        values: Array = column.to_numpy(zero_copy_only=False).astype(np.float64)
+        if types.is_floating(column.type) or not (np.abs(values) >= MAX_WHOLE).any():
+            return values
+    cells = _convert_column(column)
+    if types.is_timestamp(column.type) or all(isinstance(cell, str | None) for cell in cells):
+        return encode_cells(["" if cell is None else str(cell) for cell in cells])
+    return np.array(cells, object)
+
+
 def _convert_column(column: Any) -> list[Cell]:
     """Return a column's values. Lists and records become text."""
     return [str(cell) if isinstance(cell, list | dict) else cell for cell in column.to_pylist()]
@@ -195,6 +295,6 @@ def _parquet(path: Path) -> "ParquetFile":
     from pyarrow.parquet import ParquetFile
 
     try:
-        return ParquetFile(path)
+        return ParquetFile(path, buffer_size=2**16, pre_buffer=False)
     except (ArrowException, OSError) as error:
         raise DataFileInvalid(f"{path} is not a valid Parquet file: {error}") from error

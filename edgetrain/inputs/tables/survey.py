@@ -11,9 +11,10 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import one_spelling
 from edgetrain.common.text.names import plain
+from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct, is_number, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock, is_in_order, measure_duration
 from edgetrain.inputs.tables.columns import (
     BUCKETS,
@@ -28,7 +29,9 @@ from edgetrain.inputs.tables.columns import (
 )
 from edgetrain.inputs.tables.dates import DAY, YEAR, choose_zone, day_orders, may_have_zone, parse_moment
 from edgetrain.inputs.tables.inputs import COUNTED, ID, not_measured
+from edgetrain.inputs.tables.iso_times import read_iso_seconds
 from edgetrain.inputs.tables.marks import WrittenMarks
+from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds
 from edgetrain.inputs.tables.words import UNSPACED
@@ -80,6 +83,15 @@ def date_parts(days: float, *, has_times: bool) -> list[str]:
     """Return the parts that a model can learn from dates that cover this many days."""
     parts = [part for part, span in SPANS.items() if days >= span]
     return ["hour", *parts] if has_times else parts
+
+
+def _list_date_forms(column: Cells) -> list[Cell]:
+    """Return cells that show all orders and zones of a column's dates: the first one if all are like it, or else each."""
+    if (first := parse_moment(column[0], day_first=False)) is not None:
+        offset = first.utcoffset()
+        if read_iso_seconds(column, None if offset is None else choose_zone([offset.total_seconds()])) is not None:
+            return [column[0]]
+    return distinct(column)[0]
 
 
 @dataclass
@@ -159,10 +171,13 @@ class ColumnSurvey:
             self._count_clock(numbers.values, clients)
             self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
         else:
-            every, codes = index_words(table, place)
-            texts = [every[code] for code in np.unique(codes[~numbers.gaps])]
+            head = table.rows(slice(FIRST_ROWS))
+            if len(table) <= FIRST_ROWS or len(distinct(head.columns[place][words[:FIRST_ROWS]])[0]) <= REMEMBERED:
+                head = table  # otherwise further texts would not be remembered anyway
+            every, codes = index_words(head, place)
+            texts = [every[code] for code in np.unique(codes[~numbers.gaps[: len(head)]])]
             self.word = self.word or table.cell(int(words.argmax()), place)
-            self._add_words(table, place, [every[code] for code in np.unique(codes[words])], clients)
+            self._add_words(table, place, [every[code] for code in np.unique(codes[words[: len(head)]])], clients)
         self.different += len(texts)
         for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
             self.texts.setdefault(plain(text), " ".join(text.split()))
@@ -240,7 +255,7 @@ class ColumnSurvey:
         return 2 * sum(length >= MIN_WORDS for length in lengths) > len(self.texts)
 
     def _date(self) -> Date | str:
-        cells = [cell for table, _ in self.dates for cell in distinct(table.columns[0])[0]]
+        cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]
         orders, day_first = day_orders(cells).keys(), self.dates[0][0].day_first
         if day_first is None and orders == {None}:
             raise DataFileInvalid(

@@ -1,9 +1,9 @@
-"""A table in memory: named columns of cells, and what was left out while it was read."""
+"""A table: named columns of cells, and what was left out while it was read."""
 
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 from typing import Any, Final, Self
@@ -18,25 +18,30 @@ from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.option_words import or_option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import (
+    FIRST_ROWS,
     THOUSANDS,
     Numbers,
     distinct,
+    find_proven_marks,
+    get_content,
     is_number,
     parse_numbers,
     plain_numbers,
-    proofs,
     quote_cell,
     read_cell_text,
 )
+from edgetrain.inputs.tables.packed import Cells, PackedColumn, select_cells
 
 #: A number that may be a code, and the fraction of a whole number.
 CODE: Final = re.compile(r"[0-9]+(\.[0-9]+)?")
 ZEROS: Final = re.compile(r"\.0+$")
+#: The most cells whose numbers a table remembers besides those of one column, and that `split` has in memory.
+MAX_HELD_CELLS: Final = 2**23
 
 
 @dataclass(frozen=True)
 class Table:
-    """`columns` has an array of cells for each of `names`, which are empty where a column has none, and 1, 2, ... without a header.
+    """`columns` has the cells for each of `names`, which are empty where a column has none, and 1, 2, ... without a header.
 
     `where` is the beginning of error messages, and `name` the table's name in notes. `lines` are the rows' numbers in the file, which
     counts in this `unit`. `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
@@ -45,7 +50,7 @@ class Table:
     where: str
     name: str
     names: tuple[str, ...]
-    columns: Sequence[Array]
+    columns: Sequence[Cells]
     lines: npt.NDArray[np.int64]
     unit: str = "row"
     has_header: bool = True
@@ -69,7 +74,24 @@ class Table:
 
     def rows(self, rows: slice | Array) -> "Table":
         """Return a table with some of the rows."""
-        return replace(self, columns=[column[rows] for column in self.columns], lines=self.lines[rows], _read={})
+        return replace(self, columns=select_cells(self.columns, rows), lines=self.lines[rows], _read={})
+
+    def split(self, groups: Sequence[Array]) -> Iterator["Table"]:
+        """Yield a table for each group of rising rows. Small groups are read together, because their rows may alternate."""
+        most = MAX_HELD_CELLS // len(self.columns)
+        ends = np.cumsum([*map(len, groups)])
+        begin = 0
+        while begin < len(groups):
+            end = max(begin + 1, int(np.searchsorted(ends, ends[begin] - len(groups[begin]) + most)))
+            if end == begin + 1:
+                yield self.rows(groups[begin])
+            else:
+                rows = np.sort(np.concatenate(groups[begin:end]))
+                part = self.rows(rows)
+                loaded = [one.load() if isinstance(one, PackedColumn) else one for one in part.columns]
+                part = replace(part, columns=loaded)
+                yield from (part.rows(np.searchsorted(rows, own)) for own in groups[begin:end])
+            begin = end
 
     def describe_column(self, place: int) -> str:
         """Return a column's name for a message."""
@@ -112,6 +134,8 @@ class Table:
     def numbers(self, place: int) -> Numbers:
         """Return a column's numbers. Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'."""
         if place not in self._read:
+            if len(self._read) * len(self) > MAX_HELD_CELLS and isinstance(self.columns[place], PackedColumn):
+                self._read.clear()
             is_plain = self.decimal == "." or (self.decimal is None and self.separator == ",")
             quick = plain_numbers(self.columns[place], self.missing) if is_plain else None
             self._read[place] = quick or self._with_a_mark(place)
@@ -159,13 +183,15 @@ class Table:
             for place, old in self._read.items()
             if not old.words[rows].any()
         }
-        return replace(self, columns=[cells[~rows] for cells in self.columns], lines=self.lines[~rows], _read=read)
+        return replace(self, columns=select_cells(self.columns, ~rows), lines=self.lines[~rows], _read=read)
 
     def _with_a_mark(self, place: int) -> Numbers:
         if self.decimal is not None:
             return parse_numbers(self.columns[place], self.decimal, self.missing)
-        cells, name = distinct(self.columns[place])[0], self.describe_column(place)
-        own = proofs(cells)
+        if get_content(self.columns[place]) in ("unmarked", "codes"):
+            return parse_numbers(self.columns[place], ".", self.missing)
+        name = self.describe_column(place)
+        own = find_proven_marks(self.columns[place])
         if own:
             doubt = f"{name} has {own['.']!r} and {own[',']!r}: expected one decimal mark" if len(own) > 1 else ""
             return replace(
@@ -173,6 +199,7 @@ class Table:
                 doubt=doubt,
                 doubted=[*own.values()][-1],
             )
+        cells = distinct(self.columns[place])[0]
         marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
         if marked is None or (self.separator == "," and "." in marked):
             return parse_numbers(self.columns[place], ".", self.missing)
@@ -267,7 +294,8 @@ def format_lines(unit: str, lines: Sequence[int]) -> str:
     return f"{noun} " + ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs)
 
 
-def _proofs_of_numbers(column: Array) -> dict[Mark, str]:
+def _proofs_of_numbers(column: Cells) -> dict[Mark, str]:
     """Return the decimal marks of a column that has mostly numbers."""
-    cells = distinct(column)[0]
-    return proofs(cells) if 2 * sum(map(is_number, cells[:100])) > len(cells[:100]) else {}
+    if len(cells := distinct(column[:FIRST_ROWS])[0][:100]) < 100:
+        cells = distinct(column)[0][:100]
+    return find_proven_marks(column) if 2 * sum(map(is_number, cells)) > len(cells) else {}

@@ -1,15 +1,17 @@
 """Find rows of totals. A word such as `Total` or `average` makes a row a candidate, and only its numbers can prove it."""
 
 import re
-from collections.abc import Iterator
-from typing import Final, Literal
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, Literal
 
 import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.cells import distinct, get_content
 from edgetrain.inputs.tables.table import Table
 
 #: What happens to a last row that may be a total.
@@ -37,10 +39,8 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     """
     if choice == "keep" or len(table) < 3:  # a row, another, their total
         return table
-    columns = [
-        numbers.values for numbers in map(table.numbers, range(len(table.names))) if not np.isnan(numbers.values).all()
-    ]
-    totals, counts = np.zeros(len(table), np.bool_), np.zeros(len(table), np.int64)
+    columns = _NumberColumns(table)
+    totals, counts = np.zeros(len(table), np.bool_), np.zeros(len(table), np.int32)
     for rows in _rows_by_word(table):
         counts[rows] = len(rows)
         totals[rows] = len(rows) > 1 and _are_subtotals(columns, rows)
@@ -49,25 +49,43 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     )
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])
-        totals[row] |= counts[row] <= 2 and any(  # a name, a total
-            _equals(columns, row, found) for found in _statistics(columns, above)
-        )
+        totals[row] |= counts[row] <= 2 and _is_statistic(columns, row, above)  # a name, a total
         if not totals[row] and counts[row] == 1:
             totals[row] = _require_choice(table, row, choice, "may be a total, by its word")
-    if first == len(table) >= SUMMED_ROWS and len(table) * len(columns) >= SUMMED_NUMBERS:
-        pairs = [(np.nansum(column[:-1]), column[-1]) for column in columns if not np.isnan(column[-1])]
-        is_sum = [bool(np.isclose(own, total, rtol=ROUNDED, atol=0)) for total, own in pairs if total]
-        if (
-            sum(is_sum) >= max(2, len(is_sum) - 1) and len(table) * sum(is_sum) >= SUMMED_NUMBERS
-        ):  # a label is not summed
-            totals[-1] = _require_choice(table, len(table) - 1, choice, "is the sum of all rows above it")
+    if first == len(table) >= SUMMED_ROWS and _ends_with_sum(columns):
+        totals[-1] = _require_choice(table, len(table) - 1, choice, "is the sum of all rows above it")
     return table.drop_rows(totals, "Skipped rows with totals")
+
+
+@dataclass(frozen=True)
+class _NumberColumns:
+    """The values of a table's columns that have any number. They are read one by one, because all may not fit into memory."""
+
+    table: Table
+
+    def __iter__(self) -> Iterator[Array]:
+        for place, column in enumerate(self.table.columns):
+            if get_content(column) != "codes" and not np.isnan(values := self.table.numbers(place).values).all():
+                yield values
+
+
+def _ends_with_sum(columns: _NumberColumns) -> bool:
+    """Return whether the last row is the sum of the others, in all columns but one: a label is not summed."""
+    sums = others = 0
+    for column in columns:
+        if np.isnan(column[-1]) or not (total := np.nansum(column[:-1])):
+            continue
+        if np.isclose(column[-1], total, rtol=ROUNDED, atol=0):
+            sums += 1
+        elif (others := others + 1) > 1:
+            return False
+    return sums > 1 and len(columns.table) * sums >= SUMMED_NUMBERS
 
 
 def _rows_by_word(table: Table) -> Iterator[Array]:
     """Yield the rows of each word of totals in each column."""
     for place, column in enumerate(table.columns):
-        if table.numbers(place).words.any():
+        if get_content(column) is None and table.numbers(place).words.any():
             cells, codes = distinct(column)
             yield from (
                 np.flatnonzero(codes == at)
@@ -76,28 +94,46 @@ def _rows_by_word(table: Table) -> Iterator[Array]:
             )
 
 
-def _are_subtotals(columns: list[Array], rows: Array) -> bool:
+def _are_subtotals(columns: _NumberColumns, rows: Array) -> bool:
     """Return whether each of these rows is the sum of those since the one before. The last may be the sum of all."""
-    for begin, row in zip([0, *(rows[:-1] + 1)], rows, strict=True):
-        parts = np.arange(begin, row) if row > begin else np.setdiff1d(np.arange(row), rows)
-        if not len(parts) or not _equals(columns, row, [np.nansum(column[parts]) for column in columns]):
-            return False
-    return True
+    has_number = np.zeros(len(rows), np.bool_)
+    for column in columns:
+        for begin, row in zip(np.append(0, rows[:-1] + 1), rows, strict=True):
+            if np.isnan(column[row]):
+                continue
+            parts = np.arange(begin, row) if row > begin else np.setdiff1d(np.arange(row), rows)
+            if not len(parts) or not _is_rounded(column[row], np.nansum(column[parts])):
+                return False
+        has_number |= np.nan_to_num(column[rows]) != 0
+    return bool(has_number.all())
 
 
-def _statistics(columns: list[Array], rows: Array) -> Iterator[list[float]]:
-    values = [part[~np.isnan(part)] for part in (column[rows] for column in columns)]
-    for statistic in (np.sum, np.mean, np.median, np.min, np.max, lambda part: np.std(part, ddof=1), len):
-        yield [float(statistic(part)) if len(part) > 1 else np.nan for part in values]
+def _is_statistic(columns: _NumberColumns, row: int, above: Array) -> bool:
+    """Return whether a row has numbers that are not 0, and all of them are the same statistic of the rows `above`."""
+    candidates: list[Callable[[Array], Any]] = [
+        np.sum,
+        np.mean,
+        np.median,
+        np.min,
+        np.max,
+        partial(np.std, ddof=1),
+        len,
+    ]
+    has_number = False
+    for column in columns:
+        if not np.isnan(own := column[row]):
+            part = column[above]
+            part = part[~np.isnan(part)]
+            candidates = [one for one in candidates if len(part) > 1 and _is_rounded(own, float(one(part)))]
+            has_number |= bool(own)
+    return has_number and bool(candidates)
 
 
-def _equals(columns: list[Array], row: int, found: list[float]) -> bool:
-    """Return whether a row has numbers that are not 0, and all of them are these, perhaps rounded."""
-    pairs = [(column[row], value) for column, value in zip(columns, found, strict=True) if not np.isnan(column[row])]
-    return any(own for own, _ in pairs) and all(
-        np.isclose(own, value, rtol=1e-9, atol=0) or any(own == np.round(value, digits) for digits in range(DECIMALS))
-        for own, value in pairs
-    )
+def _is_rounded(written: float, exact: float) -> bool:
+    """Return whether a number is the exact one, perhaps rounded."""
+    if np.isclose(written, exact, rtol=1e-9, atol=0):
+        return True
+    return any(written == np.round(exact, digits) for digits in range(DECIMALS))
 
 
 def _require_choice(table: Table, row: int, choice: Totals | None, why: str) -> bool:

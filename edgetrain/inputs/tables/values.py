@@ -37,6 +37,7 @@ from edgetrain.inputs.tables.dates import (
     parse_moment,
     parse_zone,
 )
+from edgetrain.inputs.tables.iso_times import read_iso_seconds
 from edgetrain.inputs.tables.marks import MarkRule, find_readings
 from edgetrain.inputs.tables.table import Table, index_words, or_decimal_mark
 from edgetrain.inputs.tables.totals import WORDS as TOTALS
@@ -68,7 +69,8 @@ def read_numbers(table: Table, place: int, rule: MarkRule, remedy: str, *, takes
         DataFileInvalid: a cell has two readings, or none; then the message ends with the `remedy`.
     """
     column, codes_of_gaps = table.columns[place], gap_numbers(table.missing)
-    if (column.dtype.kind == "f" or rule.has_points) and (quick := plain_numbers(column, table.missing)) is not None:
+    certain = "." if column.dtype.kind == "f" or rule.has_points else rule.given or rule.decimal
+    if (quick := plain_numbers(column, table.missing, certain)) is not None:
         return quick
 
     def read(cell: Cell) -> float:
@@ -174,6 +176,9 @@ def read_seconds(table: Table, place: int, rule: DateRule) -> npt.NDArray[np.flo
     Raises:
         DataFileInvalid: a cell is something else, or has two readings.
     """
+    has_dates_as_gaps = any(":" in text for text in table.missing)
+    if not has_dates_as_gaps and (quick := read_iso_seconds(table.columns[place], rule.zone)) is not None:
+        return quick
     (cells, codes), zone = distinct(table.columns[place]), parse_zone(rule.zone)
     order = rule.day_first if table.day_first is None else table.day_first
     if order is None and not rule.alone and (shown := day_orders(cells).keys() - {None}):

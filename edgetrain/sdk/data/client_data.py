@@ -92,7 +92,7 @@ class _Import:
             self.client_tests[part.client] = entry
             return part
         if self.trained is not None:
-            self.trained.append(hash_rows(part.x[:]))
+            self.trained.append(hash_rows(part.x))
         self.clients[part.client], self.labels[part.client] = entry, count_labels(part.y, self.encoding)
         return None
 

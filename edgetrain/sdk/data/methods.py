@@ -65,7 +65,9 @@ class DataMethods:
             UsageError: An argument is invalid; the message shows a right one.
             EdgetrainError: The task cannot be built, or the data do not fit it.
         """
+        from edgetrain.common.phases import showing_progress
         from edgetrain.common.random_state import random_state_kept
+        from edgetrain.inputs.tables.parsed_files import parsing_once
         from edgetrain.sdk.arguments import Given, is_model, refuse_unnamed, task_and_data
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task
@@ -82,7 +84,12 @@ class DataMethods:
         given = Given(
             task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables
         )
-        with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
+        with (
+            random_state_kept(),
+            parsing_once(),
+            showing_progress(reporter.note),
+            task_and_data(given, reporter) as (chosen, source),
+        ):
             counting = reporter.counting("Importing the clients' data")
             document = import_task(
                 session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting

@@ -12,6 +12,7 @@ from typing import Any, Literal, Never, Unpack, cast
 from edgetrain import keys
 from edgetrain.common.cores import check_cores, limited_to
 from edgetrain.common.p256 import new_key
+from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
 from edgetrain.common.text.paths import from_home
@@ -24,6 +25,7 @@ from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_settings
+from edgetrain.inputs.tables.parsed_files import parsing_once
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
@@ -188,6 +190,8 @@ def simulate(
         stack.enter_context(limited_to(cores))
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
+        building.enter_context(parsing_once())
+        building.enter_context(showing_progress(reporter.note))
         chosen, source = stack.enter_context(open_simulation_inputs(given, reporter))
         wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"

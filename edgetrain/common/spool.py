@@ -1,0 +1,148 @@
+"""Keep arrays for later in bounded memory. What does not fit waits in a temporary file that has no name, so a crash leaves nothing."""
+
+import math
+import tempfile
+import threading
+import weakref
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import IO, Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.errors import UsageError
+
+MEMORY_BYTES: Final = 2**27
+
+
+class Spool:
+    """Stores arrays that do not change. Its file is closed when the last of them is freed."""
+
+    def __init__(self) -> None:
+        self._in_memory = 0
+        self._in_file = 0
+        self._file: IO[bytes] | None = None
+        self._lock = threading.Lock()
+
+    def reserve(self, size: int) -> bool:
+        """Return whether this many further bytes may stay in memory, and count them if so."""
+        if self._in_memory + size > MEMORY_BYTES:
+            return False
+        self._in_memory += size
+        return True
+
+    def put(self, array: Array) -> "Array | SpooledArray":
+        """Return the array, or its copy in the file. Slicing either gives an array.
+
+        Raises:
+            UsageError: the temporary folder has no room.
+        """
+        if array.dtype.hasobject or self.reserve(array.nbytes):
+            return array
+        with self._lock:
+            try:
+                file = self._open()
+                file.seek(self._in_file)
+                data = np.ascontiguousarray(array).reshape(-1).view(np.uint8).data
+                while data:
+                    data = data[file.write(data) :]
+            except OSError as error:
+                raise UsageError(
+                    f"large data wait in {tempfile.gettempdir()}, which cannot be written ({error.strerror}): set TMPDIR to a "
+                    "folder with room for three times the size of the files"
+                ) from error
+            self._in_file += array.nbytes
+            return SpooledArray(self, self._in_file - array.nbytes, array.shape, array.dtype)
+
+    def read(self, offset: int, size: int) -> bytes:
+        """Return bytes of the file."""
+        with self._lock:
+            file = self._open()
+            file.seek(offset)
+            return file.read(size)
+
+    def _open(self) -> IO[bytes]:
+        if self._file is None:
+            self._file = tempfile.TemporaryFile(buffering=0, prefix="edgetrain-")  # noqa: SIM115
+            weakref.finalize(self, self._file.close)
+        return self._file
+
+
+@dataclass(frozen=True)
+class SpooledArray:
+    """An array in a spool's file."""
+
+    spool: Spool
+    offset: int
+    shape: tuple[int, ...]
+    dtype: np.dtype[Any]
+
+    def __len__(self) -> int:
+        return self.shape[0]
+
+    def __getitem__(self, rows: slice | Array) -> Array:
+        """Read consecutive rows, or those at some positions, of which there is at least one."""
+        if not isinstance(rows, slice):
+            first = int(rows.min())
+            return np.asarray(self[first : int(rows.max()) + 1][rows - first])
+        begin, end, _ = rows.indices(len(self))
+        row_bytes = self.dtype.itemsize * math.prod(self.shape[1:])
+        data = self.spool.read(self.offset + begin * row_bytes, (end - begin) * row_bytes)
+        return np.frombuffer(data, self.dtype).reshape(end - begin, *self.shape[1:])
+
+
+class JoinedRows:
+    """The rows of several arrays, or some rising `rows` of them. They are read when they are asked for."""
+
+    def __init__(self, pieces: Sequence[Array | SpooledArray], rows: Array | None = None) -> None:
+        self._pieces = pieces
+        self._starts = np.cumsum([0, *map(len, pieces)])
+        self._rows = np.arange(self._starts[-1]) if rows is None else rows
+        self.shape = (len(self._rows), *pieces[0].shape[1:])
+        self.dtype = pieces[0].dtype
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    def __getitem__(self, rows: slice | Array) -> Array:
+        wanted = self._rows[rows]
+        order = np.argsort(wanted, kind="stable")
+        found = np.empty((len(wanted), *self.shape[1:]), self.dtype)
+        begin = 0
+        for at, own in locate_rows(self._starts, wanted[order]):
+            part = self._pieces[at][own]
+            found[order[begin : begin + len(part)]] = part
+            begin += len(part)
+        return found
+
+    def __iter__(self) -> Iterator[Array]:
+        for at, own in locate_rows(self._starts, self._rows):
+            yield from self._pieces[at][own]
+
+    def select(self, rows: Array) -> "Array | JoinedRows":
+        """Return some rows: as an array, unless they are many and rising."""
+        size = len(rows) * math.prod(self.shape[1:]) * self.dtype.itemsize
+        if size < MEMORY_BYTES // 8 or (np.diff(rows) < 0).any():
+            return self[rows]
+        return JoinedRows(self._pieces, self._rows[rows])
+
+
+def locate_rows(starts: Array, rows: range | Array) -> list[tuple[int, slice | Array]]:
+    """Return the pieces of a long array that have some rising `rows`, each with the positions within it.
+
+    `starts` has each piece's first row, followed by the total.
+    """
+    if isinstance(rows, range):
+        bounds = np.clip(starts - rows.start, 0, len(rows))
+    else:
+        bounds = np.searchsorted(rows, starts)
+    found: list[tuple[int, slice | Array]] = []
+    for at in np.flatnonzero(np.diff(bounds)).tolist():
+        own = rows[bounds[at] : bounds[at + 1]]
+        start = int(starts[at])
+        if isinstance(own, range):
+            found.append((at, slice(own.start - start, own.stop - start)))
+        else:
+            found.append((at, own - start))
+    return found

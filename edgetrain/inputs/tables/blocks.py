@@ -1,0 +1,122 @@
+"""Split regular lines of text into columns with NumPy. The result is that of the module `csv`, which reads all other lines."""
+
+import csv
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.numbers import Cell
+
+#: A row's number in its file, and its cells.
+Row = tuple[int, Sequence[Cell]]
+LINE_END, SPACE, QUOTE = b'\n "'
+#: A column's cells are padded to the longest one. That may take this many bytes for each, or so many times their own.
+FREE_WIDTH: Final = 64
+MAX_PADDING: Final = 8
+
+
+@dataclass(frozen=True)
+class Block:
+    """Rows of equal width, by column. Text is in arrays of bytes, as UTF-8."""
+
+    lines: Array
+    columns: Sequence[Array]
+
+    def __len__(self) -> int:
+        return len(self.lines)
+
+    def __getitem__(self, rows: slice | Array) -> "Block":
+        return Block(self.lines[rows], [column[rows] for column in self.columns])
+
+    def list_rows(self) -> list[Row]:
+        """Return the rows as Python's objects."""
+        cells = zip(*(decode_cells(column).tolist() for column in self.columns), strict=True)
+        return [*zip(self.lines.tolist(), cells, strict=True)]
+
+
+def view_bytes(cells: Array) -> Array:
+    """Return an array of byte strings as uint8 [cells, width]."""
+    return np.ascontiguousarray(cells).view(np.uint8).reshape(len(cells), cells.itemsize)
+
+
+def decode_cells(cells: Array) -> Array:
+    """Return an array of byte strings as text, and any other array unchanged."""
+    if cells.dtype.kind != "S":
+        return cells
+    if cells.tobytes().isascii():
+        return cells.astype("T")
+    return np.array([cell.decode() for cell in cells.tolist()], "T")
+
+
+def encode_cells(texts: Sequence[str]) -> Array:
+    """Return texts as an array of byte strings, unless that would waste memory or lose a final NUL."""
+    joined = "".join(texts)
+    if "\0" in joined or not _can_pad(max(map(len, texts)), len(joined) / len(texts)):
+        return np.array(texts, "T")
+    return np.array(texts if joined.isascii() else [text.encode() for text in texts], "S")
+
+
+def split_text(text: str, separator: str, first_line: int) -> Block | None:
+    """Return whole lines as a block, without the empty ones. None: they differ in width, or have quotes other than around cells."""
+    if "\0" in text or not separator.isascii() or separator == '"':
+        return None
+    if "\r" in text:
+        text = text.replace("\r\n", "\n").replace("\r", "\n")
+    body = (text if text.endswith("\n") else f"{text}\n").encode()
+    data = np.frombuffer(body, np.uint8)
+    quotes = np.flatnonzero(data == QUOTE)
+    ends = np.flatnonzero((data == ord(separator)) | (data == LINE_END))
+    if len(quotes):
+        is_quoted = np.searchsorted(quotes, ends) % 2 == 1
+        if (data[ends[is_quoted]] == LINE_END).any():
+            return None
+        ends = ends[~is_quoted]
+    starts = np.append(0, ends[:-1] + 1)
+
+    is_last = data[ends] == LINE_END
+    is_blank = is_last & (data[ends - 1] == LINE_END)
+    lines = first_line + np.flatnonzero(~is_blank[is_last])
+    is_cell = ~is_blank
+    if separator == " ":  # several spaces count as one
+        is_cell &= is_last | (starts < ends)
+    if not is_cell.all():
+        starts, ends, is_last = starts[is_cell], ends[is_cell], is_last[is_cell]
+    width = len(ends) // max(len(lines), 1)
+    if not width or len(ends) != width * len(lines) or not is_last[width - 1 :: width].all():
+        return None
+    if (longest := int((ends - starts).max())) >= csv.field_size_limit():
+        return None
+
+    indented = np.flatnonzero(data[starts] == SPACE)
+    while len(indented):
+        starts[indented] += 1
+        indented = indented[data[starts[indented]] == SPACE]
+    if len(quotes):
+        is_enclosed = (data[starts] == QUOTE) & (data[ends - 1] == QUOTE) & (ends - starts > 1)
+        if 2 * is_enclosed.sum() != len(quotes):
+            return None
+        starts += is_enclosed
+        ends -= is_enclosed
+    padded = body + bytes(longest)
+    return Block(lines, [_cut_column(padded, starts[at::width], ends[at::width]) for at in range(width)])
+
+
+def _cut_column(body: bytes, starts: Array, ends: Array) -> Array:
+    """Return the cells between these positions."""
+    lengths = ends - starts
+    width = max(int(lengths.max()), 1)
+    if not _can_pad(width, lengths.mean()):
+        places = zip(starts.tolist(), ends.tolist(), strict=True)
+        return np.array([body[start:end].decode() for start, end in places], "T")
+    cells: Array = sliding_window_view(np.frombuffer(body, np.uint8), width).view(f"S{width}")[:, 0][starts]
+    for at in range(int(lengths.min()), width):
+        view_bytes(cells)[:, at] *= lengths > at
+    return cells
+
+
+def _can_pad(longest: int, mean: float) -> bool:
+    return longest <= max(FREE_WIDTH, MAX_PADDING * mean)

@@ -1,0 +1,141 @@
+"""A column of a large table. It answers as an array of its cells does, but keeps them as bytes, in pieces that may be on the disk."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final, Literal, overload
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.spool import SpooledArray, locate_rows
+from edgetrain.common.text.numbers import Cell
+from edgetrain.inputs.tables.blocks import decode_cells
+
+#: What all cells are, besides gaps: numbers with this decimal mark or with none; or words with digits, such as times and ids.
+Content = Literal[".", ",", "unmarked", "codes"]
+#: The cells that an iteration decodes at once. Most end after a few.
+DECODED_AT_ONCE: Final = 1024
+
+
+@dataclass(frozen=True)
+class Piece:
+    """Consecutive `cells`. If their `content` is numbers, `values` has them, with NaN for gaps."""
+
+    cells: Array | SpooledArray
+    content: Content | None = None
+    values: Array | SpooledArray | None = None
+
+
+class PackedColumn:
+    """The cells of some pieces, or those in their rising `rows`."""
+
+    def __init__(self, pieces: Sequence[Piece], rows: range | Array | None = None) -> None:
+        self._pieces = pieces
+        self._starts = np.cumsum([0, *(len(piece.cells) for piece in pieces)])
+        self._rows = range(self._starts[-1]) if rows is None else rows
+        #: The result of `distinct`, if it is small.
+        self.indexed: tuple[list[Cell], Array] | None = None
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    @overload
+    def __getitem__(self, rows: int | np.integer[Any]) -> Any: ...
+
+    @overload
+    def __getitem__(self, rows: slice | Array) -> "PackedColumn": ...
+
+    def __getitem__(self, rows: int | np.integer[Any] | slice | Array) -> Any:
+        """Return a cell, or some rows. They are read at once only if their order changes."""
+        if isinstance(rows, int | np.integer):
+            at = int(self._rows[int(rows)])
+            return PackedColumn(self._pieces, range(at, at + 1)).tolist()[0]
+        if isinstance(rows, slice):
+            if rows.step is None:
+                return PackedColumn(self._pieces, self._rows[rows])
+            rows = np.arange(len(self))[rows]
+        positions = np.flatnonzero(rows) if rows.dtype == np.bool_ else rows
+        if (positions[1:] < positions[:-1]).any():
+            rising, order = np.unique(positions, return_inverse=True)
+            return self[rising].load(order)
+        return PackedColumn(self._pieces, self._translate(positions))
+
+    def __iter__(self) -> Iterator[Any]:
+        for part in self.read_parts():
+            for begin in range(0, len(part), DECODED_AT_ONCE):
+                yield from decode_cells(part[begin : begin + DECODED_AT_ONCE]).tolist()
+
+    def tolist(self) -> list[Any]:
+        """Return all cells."""
+        return [*self]
+
+    @property
+    def dtype(self) -> np.dtype[Any]:
+        """The type that an array of the cells would have."""
+        return np.dtype("T" if all(piece.cells.dtype.kind in "ST" for piece in self._pieces) else object)
+
+    @cached_property
+    def content(self) -> Content | None:
+        """What all cells are, if that is known."""
+        found = {piece.content for piece, _ in self._locate()}
+        if found in ({"unmarked", "."}, {"unmarked", ","}):
+            found.remove("unmarked")
+        return found.pop() if len(found) == 1 else None
+
+    def read_parts(self) -> Iterator[Array]:
+        """Yield the cells as they are stored, piece by piece."""
+        return (piece.cells[rows] for piece, rows in self._locate())
+
+    def read_values(self) -> Array:
+        """Return a new array with the numbers, and NaN for all cells of other pieces."""
+        values = np.empty(len(self))
+        begin = 0
+        for piece, rows in self._locate():
+            end = begin + (rows.stop - rows.start if isinstance(rows, slice) else len(rows))
+            values[begin:end] = np.nan if piece.values is None else piece.values[rows]
+            begin = end
+        return values
+
+    def load(self, order: slice | Array = slice(None)) -> "PackedColumn":
+        """Return the cells as one piece in memory, in this order."""
+        parts = [*self.read_parts()]
+        if len({part.dtype.kind for part in parts}) == 1:
+            cells = np.concatenate(parts)
+        else:
+            cells = np.array(self.tolist(), self.dtype)
+        values = None if self.content in (None, "codes") else self.read_values()[order]
+        return PackedColumn([Piece(cells[order], self.content, values)])
+
+    def select_like(self, other: "PackedColumn", selected: "PackedColumn") -> "PackedColumn | None":
+        """Return the rows that were `selected` from another column, if both can share the memory of their positions."""
+        if self._rows is other._rows and selected._pieces is other._pieces:
+            return PackedColumn(self._pieces, selected._rows)
+        return None
+
+    def _translate(self, positions: Array) -> Array:
+        """Return positions in this column as positions in its pieces."""
+        if isinstance(self._rows, range):
+            return positions + self._rows.start
+        return np.asarray(self._rows[positions])
+
+    def _locate(self) -> Iterator[tuple[Piece, slice | Array]]:
+        return ((self._pieces[at], rows) for at, rows in locate_rows(self._starts, self._rows))
+
+
+#: The cells of a table's column.
+Cells = Array | PackedColumn
+
+
+def select_cells(columns: Sequence[Cells], rows: slice | Array) -> list[Cells]:
+    """Return the same rows of each column."""
+    selected: list[Cells] = []
+    previous: tuple[PackedColumn, PackedColumn] | None = None
+    for column in columns:
+        if isinstance(column, PackedColumn):
+            shared = None if previous is None else column.select_like(*previous)
+            previous = column, column[rows] if shared is None else shared
+            selected.append(previous[1])
+        else:
+            selected.append(column[rows])
+    return selected

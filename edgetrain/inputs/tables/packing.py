@@ -1,0 +1,86 @@
+"""Turn blocks of rows into a table's columns. NumPy parses plain numbers from their bytes."""
+
+from collections.abc import Iterable
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.spool import Spool
+from edgetrain.inputs.tables.blocks import SPACE, Block, view_bytes
+from edgetrain.inputs.tables.cells import TEXT, is_gap
+from edgetrain.inputs.tables.packed import Content, PackedColumn, Piece
+
+#: For each byte, whether it is a digit, and whether it is a character that no number has.
+IS_DIGIT: Final = np.array([bytes([code]).isdigit() for code in range(256)])
+IS_TEXT: Final = np.array([TEXT.match(chr(code)) is not None for code in range(256)])
+#: The first cells, which show at little cost that most columns of words are such.
+FIRST_CELLS: Final = 8
+
+
+def pack_columns(blocks: Iterable[Block], width: int, spool: Spool) -> tuple[Array, list[PackedColumn]]:
+    """Return the lines of all rows, and their columns."""
+    lines = bytearray()
+    pieces: list[list[Piece]] = [[] for _ in range(width)]
+    for block in blocks:
+        lines += block.lines.astype(np.int64).tobytes()
+        for own, cells in zip(pieces, block.columns, strict=True):
+            own.append(_pack_piece(cells, spool))
+    numbers = np.frombuffer(lines, np.int64)
+    rows = range(len(numbers))
+    return numbers, [PackedColumn(own, rows) for own in pieces]
+
+
+def _pack_piece(cells: Array, spool: Spool) -> Piece:
+    stored = spool.put(cells)
+    if cells.dtype.kind == "f" and not np.isinf(cells).any():
+        return Piece(stored, "unmarked", stored)
+    if cells.dtype.kind != "S":
+        return Piece(stored)
+    if _parse_with_gaps(cells[:FIRST_CELLS]) and (numbers := _parse_with_gaps(cells)):
+        content, values = numbers
+        return Piece(stored, content, spool.put(values))
+    return Piece(stored, "codes" if _are_codes(cells[:FIRST_CELLS]) and _are_codes(cells) else None)
+
+
+def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
+    """Return the decimal mark and the values of cells that are all plain numbers or gaps; otherwise None."""
+    is_number = view_bytes(cells)[:, 0] > 0
+    if (parsed := _parse_numbers(cells[is_number])) is None:
+        is_number = IS_DIGIT[view_bytes(cells)].any(1)
+        if not all(map(is_gap, set(cells[~is_number].tolist()))):
+            return None
+        if (parsed := _parse_numbers(cells[is_number])) is None:
+            return None
+    values = np.full(len(cells), np.nan)
+    content, values[is_number] = parsed
+    return content, values
+
+
+def _parse_numbers(cells: Array) -> tuple[Content, Array] | None:
+    """Return the decimal mark and the values of cells that are all plain numbers; otherwise None."""
+    if not len(cells):
+        return "unmarked", np.empty(0)
+    padded = view_bytes(cells.astype(f"S{cells.itemsize + 1}"))
+    padded[:, -1] = ord(";")
+    padded += (padded == 0) * np.uint8(SPACE)
+    line = padded.tobytes()[:-1]
+    has_comma, has_point = b"," in line, b"." in line
+    if (has_comma and has_point) or padded.min() < SPACE:
+        return None
+    try:
+        values = np.loadtxt([line.replace(b",", b".").decode("ascii")], delimiter=";", comments=None, ndmin=1)
+    except ValueError:
+        return None
+    if len(values) != len(cells) or np.isinf(values).any():
+        return None
+    if has_comma:
+        return ",", values
+    return "." if has_point else "unmarked", values
+
+
+def _are_codes(cells: Array) -> bool:
+    """Return whether each cell is empty, or has both a digit and a character that no number has. `#DIV/0!` is a gap."""
+    data = view_bytes(cells)
+    is_code = IS_DIGIT.take(data).any(1) & IS_TEXT.take(data).any(1)
+    return bool((is_code | (data[:, 0] == 0)).all() and not (data == ord("#")).any())
