@@ -332,6 +332,8 @@ PERSONAL_EVALUATIONS: Final = 50  # clients that measure their own models, unles
 DEFAULT_MAX_ABS_DELTA: Final = 8.0
 MAX_ABS_DELTA: Final = 2.0**20
 DEFAULT_MAX_EXAMPLES: Final = 2**20
+#: A run raises that default to this many if an imported client needs it.
+MAX_CLIENT_EXAMPLES: Final = 2**26
 #: The most integers in a learner's update, which is read whole, and the most that one example may add to one of them.
 MAX_SUMS: Final = 2**24
 MAX_TERM: Final = 2**42

@@ -112,7 +112,7 @@ app = Commands(
     context_settings=CONTEXT,
     pretty_exceptions_enable=False,
     rich_markup_mode="markdown",
-    epilog="`edgetrain COMMAND --help` explains a command. Other options: --version, --verbose (a traceback for errors), "
+    epilog="`edgetrain COMMAND --help` explains a command. Other options: --version, --verbose (all details, and tracebacks), "
     "--install-completion, --show-completion.",
 )
 
@@ -131,7 +131,10 @@ def main(
         bool, typer.Option("--version", callback=version, is_eager=True, help="Print the version and exit.")
     ] = False,
     _verbose: Annotated[
-        bool, typer.Option("--verbose", help="Show a traceback when a command fails. Works at any position.")
+        bool,
+        typer.Option(
+            "--verbose", help="Show all rounds and details, and the traceback of an error. Works at any position."
+        ),
     ] = False,
 ) -> None:
     """Train one model across many devices or data owners. Commands other than `deploy` use the embedded cloud, or that of --cloud."""

@@ -55,6 +55,7 @@ class Application(Group):
         verbose, as_json = VERBOSE in own, JSON in own
         words = [word for word in own if word != VERBOSE] + words[len(own) :]
         before = advice.RUNNING.set(None)
+        was_verbose = console.IS_VERBOSE.set(verbose)
         try:
             returned = super().main(words, prog_name, complete_var, False, windows_expand_args, **extra)
         except Exception as error:
@@ -63,6 +64,7 @@ class Application(Group):
             code = returned if isinstance(returned, int) else failures.DONE
         finally:
             advice.RUNNING.reset(before)
+            console.IS_VERBOSE.reset(was_verbose)
         if not standalone_mode:
             return code
         sys.exit(code)

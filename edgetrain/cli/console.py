@@ -10,10 +10,12 @@ import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TextIO
 
 from edgetrain.cli.advice import completed
 from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.printable import printable, printable_json
 
 if TYPE_CHECKING:
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
 
 #: Maximum width of tables in a pipe or a file.
 WIDTH_WITHOUT_TERMINAL = 160
+IS_VERBOSE = ContextVar("verbose", default=False)
 
 
 def stdout() -> "Console":
@@ -72,8 +75,9 @@ def result_with_advice(text: str) -> None:
 
 @on_standard_error
 def note(text: str) -> None:
-    """Print a line of progress, or a hint, to standard error."""
-    stderr().print(completed(text), soft_wrap=True)
+    """Print a line of progress, or a hint, to standard error. A `Detail` needs `--verbose`."""
+    if IS_VERBOSE.get() or not isinstance(text, Detail):
+        stderr().print(completed(text), soft_wrap=True)
 
 
 def error(text: str) -> None:

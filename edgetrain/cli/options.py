@@ -102,7 +102,7 @@ ModelArgument = Annotated[
     str,
     typer.Argument(
         metavar="MODEL",
-        help="A task's name or file, or the folder of `models download` or `simulate --out`.",
+        help="A task's name or file, or the folder of `models download` or `simulate --save`.",
         show_default=False,
     ),
 ]

@@ -15,11 +15,12 @@ def format_changed(context: Any, document: Mapping[str, Any], changes: Mapping[s
     values = {name: value for name, value in context.params.items() if is_typed(name, context)} | dict(changes)
     if "test_clients" in changes:  # it replaces the other ways to choose the test set
         values |= dict.fromkeys(("test_share", "test_last"))
-    if (out := values.get("out")) is not None:  # it has to be a new folder
+    kept = "out" if values.get("save") is None else "save"
+    if (out := values.get(kept)) is not None and kept not in changes:  # it has to be a new folder
         named = Path(out) if Path(out).name else Path(out).resolve()
         stem = f"{named}-{[*changes][-1].replace('_', '-')}"
         candidates = (f"{stem}-{number}" if number > 1 else stem for number in count(1))
-        values["out"] = next(one for one in candidates if not Path(one).exists())
+        values[kept] = next(one for one in candidates if not Path(one).exists())
     rest = {name: value for name, value in document.items() if name not in changes}
     values["input_file"] = "-" if rest else None
     options, words = {option.name: option for option in context.command.params}, ["edgetrain", context.info_name]

@@ -51,7 +51,7 @@ class Display:
         self.last: float = 0.0 if before is None else before.last
         self._lock, self._drawn = threading.RLock(), ""
         is_watched = getattr(note, MARK, False) and sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
-        self._is_live = is_watched and os.isatty(STANDARD_ERROR)
+        self.is_live = is_watched and os.isatty(STANDARD_ERROR)
 
     def tick(self) -> None:
         """Show the build's phase, if it is time for that."""
@@ -65,7 +65,7 @@ class Display:
             if seconds < QUIET_SECONDS:
                 return
             text = f"{work}: {seconds:.0f} s, {progress}"
-            if self._is_live:
+            if self.is_live:
                 with outside() as terminal:
                     width = os.get_terminal_size(terminal).columns or len(text) + 1
                     if text != self._drawn:
@@ -88,6 +88,10 @@ class Display:
         with self._lock:
             self.clear()
             self._note(text)
+
+    def leave_out(self, seconds: float) -> None:
+        """Do not count a time in which something else was done."""
+        self._began += seconds
 
     def clear(self) -> None:
         """Remove the line from the terminal."""
@@ -134,12 +138,15 @@ def shown(
 
     _CURRENT.display, thread = display, threading.Thread(target=tick, name=THREAD, daemon=True)
     thread.start()
+    began = monotonic()
     try:
         yield display.note
     finally:
         ended.set()
         thread.join()
         display.clear()
+        if _CURRENT.reading is not None:
+            _CURRENT.reading.leave_out(monotonic() - began)
         _CURRENT.display, _CURRENT.before = None, display if is_continued and display.phase else None
 
 

@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Final, Protocol
 
 from edgetrain.common.phases import on_standard_error
+from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.printable import printable
 
 if TYPE_CHECKING:
@@ -47,6 +48,8 @@ class Bars:
         """See `Reporter`."""
         from tqdm import tqdm
 
+        if isinstance(text, Detail):
+            return
         tqdm.write("\n".join(map(printable, text.splitlines())), file=sys.stderr)
 
     @contextmanager

@@ -50,3 +50,9 @@ class Baselines(Document):
     conclusion: str = ""
     advice: tuple[Advice, ...] = ()
     caveats: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return self.conclusion
+
+    def __repr__(self) -> str:
+        return f"<Baselines: {self.conclusion}>"

@@ -143,6 +143,8 @@ class RunRecord(Contract):
         if given.base_version == LIVE_VERSION and self.input.base_version is not None:
             given = given.model_copy(update={"base_version": self.input.base_version})
         filled = given.fitted_to(self.clients, self.defaults)
+        if "max_examples" not in given.model_fields_set and self.input.max_examples > given.max_examples:
+            filled = filled.model_copy(update={"max_examples": self.input.max_examples})
         if self.learner is not None and "secure_aggregation" not in given.model_fields_set:
             filled = filled.model_copy(update={"secure_aggregation": self.input.secure_aggregation})
         return filled if self.site_needs is None else self.site_needs.filled_into(filled)

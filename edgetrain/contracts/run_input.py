@@ -217,7 +217,7 @@ class RunInput(Contract):
     max_concurrency: int = Field(default=limits.DEFAULT_MAX_CONCURRENCY, ge=1, le=limits.MAX_CONCURRENCY)
     updates_per_tile: int = Field(default=64, ge=1, le=limits.MAX_COHORT)
     max_abs_delta: float = Field(default=limits.DEFAULT_MAX_ABS_DELTA, gt=0, le=limits.MAX_ABS_DELTA)
-    max_examples: int = Field(default=limits.DEFAULT_MAX_EXAMPLES, ge=1, le=2**20)
+    max_examples: int = Field(default=limits.DEFAULT_MAX_EXAMPLES, ge=1, le=limits.MAX_CLIENT_EXAMPLES)
     max_update_norm: float | None = Field(default=None, gt=0, le=1e9)
     max_device_examples: int = Field(default=limits.DEFAULT_DEVICE_EXAMPLES, ge=1, le=2**20)
     evaluation_clients: int = Field(default=0, ge=0, le=limits.MAX_EVALUATION_CLIENTS)
@@ -333,7 +333,9 @@ class RunInput(Contract):
                 rounds=spec.learner.rounds,
                 clients_per_round=limits.MAX_COHORT,
                 max_device_examples=min(
-                    self.max_examples, max(limits.DEFAULT_DEVICE_EXAMPLES, room // (self.devices or 1))
+                    self.max_examples,
+                    limits.DEFAULT_MAX_EXAMPLES,
+                    max(limits.DEFAULT_DEVICE_EXAMPLES, room // (self.devices or 1)),
                 ),
             )
             return of_learner.model_copy(update={name: value for name, value in own or () if value is not None})

@@ -1,5 +1,7 @@
 """What users are told about a version: how good it is, and how it compares with the one in use."""
 
+from html import escape
+
 from pydantic import Field
 
 from edgetrain.contracts.assessment import Assessment, ClientResults
@@ -31,6 +33,17 @@ class Verdict(Document):
     caveats: tuple[str, ...] = Field(
         default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."
     )
+
+    def __str__(self) -> str:
+        return "\n".join(self.sentences())
+
+    def __repr__(self) -> str:
+        return f"<Verdict: {' '.join(self.sentences())}>"
+
+    def _repr_html_(self) -> str:
+        """Show it in a notebook. The classes keep Jupyter from taking dollar signs for formulas."""
+        paragraphs = "".join(f"<p>{escape(sentence)}</p>" for sentence in self.sentences())
+        return f'<div class="tex2jax_ignore mathjax_ignore">{paragraphs}</div>'
 
     @property
     def by_client(self) -> ClientResults | None:

@@ -92,7 +92,18 @@ class Recordings:
         return len(self.items)
 
 
-Inputs = Table | Array | Sequence[ImageLike] | Recordings | EncodedInputs
+@dataclass(frozen=True)
+class TableFile:
+    """A table that has not been read yet, and may be of any length."""
+
+    path: Path
+    origin: InputOrigin
+
+    def __len__(self) -> int:
+        return 1
+
+
+Inputs = Table | TableFile | Array | Sequence[ImageLike] | Recordings | EncodedInputs
 
 
 class InputEncoder:
@@ -111,6 +122,10 @@ class InputEncoder:
     def read_file(self, path: Path, _origin: InputOrigin, /) -> Inputs:
         """Return the input in a file that is not an array, JSON or an image."""
         raise make_wrong_input_error(self.interface, f"{path.name}, which is neither an array nor an image")
+
+    def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
+        """Do the same as `read_file`, but leave as much as possible to `encode`, which then needs bounded memory."""
+        return self.read_file(path, origin)
 
     def read_body(self, _body: bytes, media_type: str, _origin: InputOrigin, /) -> Inputs:
         """Return the input in a request's body that is not an array, JSON or an image."""

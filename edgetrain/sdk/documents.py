@@ -37,6 +37,15 @@ class ImportDocument(Document):
     program_uploaded: bool = Field(description="False if ModelsBucket already had this program.")
     is_text: bool = Field(default=False, exclude=True, description="Whether the labels are the characters of texts.")
 
+    def describe_sizes(self) -> str:
+        """Return the numbers of examples and clients in words."""
+        sizes = self.examples_per_client.values()
+        words = (
+            f"{self.examples:,} examples of task {self.task} for {self.clients} clients "
+            f"({min(sizes)} to {max(sizes)} each), {self.test_examples:,} in the test set"
+        )
+        return f"{words}, {self.validation_examples:,} for validation" if self.validation_examples else words
+
 
 class HoldOutDocument(Document):
     """`edgetrain data hold-out --json`."""

@@ -65,12 +65,8 @@ def _listed(counts: Mapping[str, int]) -> str:
 def _show(document: "ImportDocument", task: str) -> None:
     from edgetrain.common.text.names import listed
 
-    sizes, is_text = document.examples_per_client.values(), document.is_text
-    console.result(
-        f"{document.examples:,} examples of task {document.task} for {document.clients} clients "
-        f"({min(sizes)} to {max(sizes)} each), {document.test_examples:,} in the test set"
-        + (f", {document.validation_examples:,} for validation" if document.validation_examples else "")
-    )
+    is_text = document.is_text
+    console.result(document.describe_sizes())
     for group, counts in (("class", document.examples_per_label), ("client", document.examples_per_client)):
         if counts and not (is_text and group == "class"):
             console.result(f"examples per {group}: {_listed(counts)}")

@@ -53,6 +53,7 @@ def predict(
     """
     from dataclasses import replace
 
+    from edgetrain.common.phases import showing_progress
     from edgetrain.common.whole_files import replace_file
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
@@ -76,7 +77,10 @@ def predict(
     if as_json:
         batches = [found := predictions.join_predictions(batches)]
     # Nothing is printed before the whole input has been read: an error refuses all of it.
-    with tempfile.SpooledTemporaryFile(SPOOL_BYTES, "w+", encoding="utf-8", newline="") as spool:
+    with (
+        tempfile.SpooledTemporaryFile(SPOOL_BYTES, "w+", encoding="utf-8", newline="") as spool,
+        showing_progress(console.note),
+    ):
         notes = dict[str, None]()
         for at, batch in enumerate(batches):
             batch.write(text := io.StringIO(), header=not at)
@@ -87,7 +91,7 @@ def predict(
         spool.seek(0)
         if out is not None:
             try:
-                replace_file(out, (line.encode() for line in spool))
+                replace_file(out, iter(lambda: spool.read(SPOOL_BYTES).encode(), b""))
             except OSError as error:
                 raise UsageError(f"{out} cannot be written: {error.strerror or error}") from error
         elif not as_json:

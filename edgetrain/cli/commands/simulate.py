@@ -1,15 +1,19 @@
 """`edgetrain simulate`: run a federation on this machine, without a cloud."""
 
+import shlex
 from contextvars import copy_context
 from functools import partial
+from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import Annotated, Any, Final
 
 import typer
 
+from edgetrain import keys
 from edgetrain.cli import console
 from edgetrain.cli.advice import RUNNING
-from edgetrain.cli.display.following import closing_words, line_of, note_privacy
+from edgetrain.cli.display.following import closing_words, note_privacy
+from edgetrain.cli.display.simulation import SimulationProgress
 from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.cli.options import Cores
@@ -19,9 +23,7 @@ from edgetrain.errors import UsageError
 from edgetrain.server.validation.run_options import RUN, RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.tasks.pretrained.table import describe_choices
 
-if TYPE_CHECKING:
-    from edgetrain.sdk.runs.documents import RoundDocument
-
+KEEPS_NOTHING: Final = "This simulation keeps no model and no report: --save DIR keeps them."
 #: The data options that `edgetrain.simulate` also takes next to a folder.
 WITH_DATA: Final = ("test_share", "test_clients", "clients", "alpha", "label_column", "client_column", "text_column")
 #: The run options that need a deployment: its devices, its sites, its published versions or its endpoint.
@@ -39,7 +41,7 @@ OF_DEPLOYMENTS: Final = (
 
 
 @Layout(
-    usual=("task", "clients", "alpha", *USUAL_RUN_OPTIONS, "out"),
+    usual=("task", "clients", "alpha", *USUAL_RUN_OPTIONS, "save"),
     topics=(*DATA_TOPICS, *RUN_TOPICS),
     hidden=OF_DEPLOYMENTS,
 )
@@ -67,11 +69,19 @@ def simulate(
         ),
     ] = None,
     options: DataOptions,
+    save: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="Folder for the model, history.csv and report.html (default: nothing is kept).",
+            show_default=False,
+        ),
+    ] = None,
     out: Annotated[
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="Folder for all records, updates and models, history.csv and report.html (default: nothing is kept).",
+            help="In place of --save: a folder that also gets the data, and all records and updates of each round.",
             show_default=False,
         ),
     ] = None,
@@ -99,30 +109,44 @@ def simulate(
     if not (task or isinstance(named, str)):
         raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
     keywords = overridden(document, run_options)
-
-    def show(round_: "RoundDocument") -> None:
-        if not as_json:
-            console.result(line_of(round_, keywords.get("rounds")))
-
+    if save is not None and out is not None:
+        raise UsageError("--save cannot be combined with --out, which keeps the same and more: expected one of them")
+    kept = save or out
+    shown = SimulationProgress(None if kept else KEEPS_NOTHING)
     result = context.run(
         run,
         task or named,
         model=model,
         **_data_keywords(test, options),
+        save=save,
         folder=out,
         baselines=baselines,
         cores=cores,
-        say=console.note,
-        on_round=show,
+        progress=shown,
+        on_round=None if as_json else shown.show_round,
         **keywords,
     )
-    if out is not None:
-        console.note(f"Report: {out / 'report.html'}")
     if as_json:
         console.emit(result.run)
     else:
         console.result(closing_words(result.run))
         note_privacy(result.run)
+    if kept is not None:
+        console.note(f"Report: {kept / 'report.html'}")
+    if kept is None:
+        console.note(
+            f"Next, to keep the model: `{context[FORMAT_COMMAND]({'save': _name_folder(result.run.model.task)})}`"
+        )
+    else:
+        can_predict = any(kept.rglob(keys.MODEL_FILE)) or (kept / keys.ONNX_SPEC_FILE).exists()
+        command = "predict {} NEW_DATA" if can_predict else "evaluate {} --data NEW_DATA"
+        console.note(f"Next: `edgetrain {command.format(shlex.quote(str(kept)))}`")
+
+
+def _name_folder(task: str) -> str:
+    """Return the name of a folder that does not exist yet."""
+    names = (f"{task}-model-{number}" if number > 1 else f"{task}-model" for number in count(1))
+    return next(name for name in names if not Path(name).exists())
 
 
 def _data_keywords(test: Path | None, options: DataOptions) -> dict[str, Any]:

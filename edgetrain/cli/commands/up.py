@@ -14,6 +14,7 @@ from edgetrain.cli.cloud import deploy_application, load_ahead, start_cloud, sto
 from edgetrain.cli.commands.status import additional_accounts
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import CocoOption
+from edgetrain.common.text.brevity import Detail
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.clouds import locate_data_dir
 
@@ -22,6 +23,11 @@ if TYPE_CHECKING:
 
 #: Seconds between two checks of a cloud in the foreground.
 LOOK_SECONDS = 1.0
+#: How the notes on routine steps begin. Some come from other programs, which cannot mark them as details.
+ROUTINE = (
+    *("synthesising ", "building ", "Building ", "installing ", "publishing ", "creating stack ", "updated stack "),
+    *("registered ", "importing ", "Program ", "uploading "),
+)
 
 
 def up(
@@ -96,7 +102,10 @@ def up(
             _start_accounts(folder, accounts or ())
             context = keeper_context(folder, keeper_account, console.note) if deploy else {}
             stacks = _deploy(running, context) if deploy else {}
-            done = set_up(Connection.embedded(running.endpoint), console.note, coco=False) if deploy and web else None
+            done = None
+            if deploy and web:
+                console.note("Setting up the detector, the sample data and the web app.")
+                done = set_up(Connection.embedded(running.endpoint), _note_briefly, coco=False)
             _say(running, stacks, None if done is None else done.web_url, as_json=as_json)
             if coco and done is not None and done.coco == "skipped":
                 start_coco(folder, report_end=not detach)
@@ -112,6 +121,11 @@ def up(
             raise
 
 
+def _note_briefly(text: str) -> None:
+    """Print a note of the deployment or the setup, and a routine step only with `--verbose`."""
+    console.note(Detail(text) if text.startswith(ROUTINE) else text)
+
+
 def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, str]:
     """Deploy the application, name the settings of the last deployment that it no longer has, and return stack -> status."""
     from edgetrain.sdk.cloud.connection import Connection
@@ -119,7 +133,8 @@ def _deploy(running: "RunningCloud", context: Mapping[str, str]) -> dict[str, st
 
     connection = Connection.embedded(running.endpoint)
     before = parse_recorded_settings(read_outputs(connection)) if running.restored else {}
-    stacks = deploy_application(running.endpoint, context=context)
+    console.note("Deploying the application. The first time takes a minute or two; --verbose shows each step.")
+    stacks = deploy_application(running.endpoint, _note_briefly, context=context)
     if before and (lost := before.keys() - parse_recorded_settings(read_outputs(connection)).keys()):
         listed = ", ".join(f"{name}={before[name]}" for name in sorted(lost))
         console.note(
@@ -164,7 +179,9 @@ def _say(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, a
         )
         return
     for name, status in stacks.items():
-        console.note(f"{name}: {status}")
+        console.note(Detail(f"{name}: {status}"))
+    if stacks:
+        console.note(f"{len(stacks)} stacks are deployed.")
     for account in additional_accounts(running.data_dir):
         console.note(f"Account {account.account}: {account.endpoint or 'not running'}")
     console.note('To use it with other AWS tools: eval "$(edgetrain env)"')

@@ -7,6 +7,7 @@ from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.display import scores
 from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
+from edgetrain.common.text.brevity import Detail, is_round_shown
 from edgetrain.errors import Interrupted, RunNotFound
 
 if TYPE_CHECKING:
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
 #: Terminal lines that are not available for finished rounds: headings, the current round, progress bar, prompt.
 LINES_BESIDE = 8
+#: The different reasons for refused updates and missing metrics that are shown without `--verbose`.
+MAX_CAUSES = 10
 
 
 def follow_started(run: "Run", *, as_json: bool) -> None:
@@ -101,19 +104,28 @@ def watch_to_success(run: "Run", where: "Console") -> None:
 
 
 def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress":
-    """Print one line for each finished round, and the reasons for refused updates and missing metrics to standard error."""
+    """Print a line for the rounds of `shows_round`, and once the reasons for refused updates and missing metrics to standard error."""
     from edgetrain.federated.refusal_groups import group_by_cause
 
     printed, last, said = 0, None, set[str]()
     for look in looks:
         for round_ in look.done[printed:]:
-            where.print(line_of(round_, look.rounds), soft_wrap=True)
-            remarks = [remark for remark in metrics_remarks([round_]) if remark not in said]
-            said.update(remarks)
-            for cause in (*group_by_cause(round_.refused), *remarks):
-                console.note(f"round {round_.round}: {cause}")
+            if shows_round(round_.round, look.rounds):
+                where.print(line_of(round_, look.rounds), soft_wrap=True)
+            for cause in map(str, (*group_by_cause(round_.refused), *metrics_remarks([round_]))):
+                note = f"round {round_.round}: {cause}"
+                is_new = cause not in said
+                said.add(cause)
+                console.note(note if is_new and len(said) <= MAX_CAUSES else Detail(note))
         printed, last = len(look.done), look
+    if len(said) > MAX_CAUSES and not console.IS_VERBOSE.get():
+        console.note(f"--verbose and the report have {len(said) - MAX_CAUSES:,} more remarks on rounds.")
     return _known(last)
+
+
+def shows_round(number: int, rounds: int | None) -> bool:
+    """Return whether a round gets a line: each with `--verbose`, and otherwise at most ten."""
+    return console.IS_VERBOSE.get() or is_round_shown(number, rounds)
 
 
 def show_live(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress":
@@ -171,7 +183,9 @@ def rounds_table(look: "RunProgress", *, lines: int | None = None) -> "Table":
     from rich.table import Table
 
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
-    done = look.done if lines is None else look.done[-max(1, lines) :]
+    done = [one for one in look.done if shows_round(one.round, look.rounds) or one is look.done[-1]]
+    if lines is not None:
+        done = done[-max(1, lines) :]
     columns = columns_of(done)
     for column in columns:
         table.add_column(column, justify="right", overflow="fold")

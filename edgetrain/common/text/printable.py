@@ -29,11 +29,12 @@ def printable_json(document: str) -> str:
 
 def shortened(note: str) -> str:
     """Cut a note about data that lists too much for a terminal."""
-    note = MANY_LINES.sub(lambda found: f"{found[1]} and {_count_lines(found[2]):,} more", note)
+    note = MANY_LINES.sub(lambda found: f"{found[1]} and {count_lines(found[2]):,} more", note)
     return (
         note if len(note) <= LONGEST_NOTE else f"{note[:LONGEST_NOTE]} ... (--json, or `notes` in Python, has the rest)"
     )
 
 
-def _count_lines(entries: str) -> int:
+def count_lines(entries: str) -> int:
+    """Return how many lines a list such as `4, 7-9` has."""
     return sum(int(last or first) - int(first) + 1 for first, last in re.findall(r"(\d+)(?:-(\d+))?", entries))

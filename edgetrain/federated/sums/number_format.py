@@ -5,7 +5,7 @@
 N: size of the cohort; W: bound on a client's number of examples; B: bound on the magnitude of a delta's elements. The second
 term keeps the sum of N contributions inside int64, the third keeps one contribution |n d 2^f| <= 2^50, which float64 holds
 exactly and which the aggregator's rounding needs. W and B are powers of two, so `n d 2^f` is exact before it is rounded: 24 bits of d, at
-most 21 of n.
+most 27 of n.
 """
 
 from math import frexp

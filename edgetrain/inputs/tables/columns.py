@@ -261,7 +261,8 @@ class Columns:
                 f"{MAX_TEXT_INPUTS // self.text_inputs:,} rows; divide the table, or train a task whose Text has fewer `buckets`"
             )
         x, begin = np.empty((len(table), self.width), np.float32), 0
-        for column, place in track(f"Encoding {table.name}", zip(self.columns, places, strict=True), len(places)):
+        pairs = zip(self.columns, places, strict=True)
+        for column, place in pairs if alone else track(f"Encoding {table.name}", pairs, len(places)):
             inputs, gaps = column.encoded(table, place, alone=alone)
             if not column.gaps and not isinstance(column, Text):
                 table.note(f"Gaps in {table.describe_column(place)} {UNMARKED_GAPS}", gaps)

@@ -1,6 +1,6 @@
 """Read the rows of a table for a prediction, from a file or from JSON."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -10,7 +10,6 @@ import numpy as np
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import Words, worded
 from edgetrain.common.text.printable import shortened
-from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs import bounds
@@ -21,11 +20,14 @@ from edgetrain.inputs.encoders import (
     EncodedInputs,
     InputEncoder,
     Inputs,
+    TableFile,
     select_endings,
 )
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import as_input_invalid, describe_expected_instance, name_request_option
+from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.pieces import PieceNotes, read_pieces
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
@@ -34,6 +36,8 @@ from edgetrain.inputs.tables.table import Table
 TEXT: Final = ".txt"
 #: Unknown columns that a note names.
 MAX_NOTED_COLUMNS: Final = 20
+#: The memory of a batch of a file's rows and of their answers, in float32 numbers.
+BATCH_NUMBERS: Final = 2**22
 
 
 class Encoder(InputEncoder):
@@ -67,18 +71,51 @@ class Encoder(InputEncoder):
             self.interface, tuple(column.name for column in self.interface.columns), instances, where, first
         )
 
+    def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
+        """Return the file, unread."""
+        return TableFile(path, origin)
+
     def encode_raw(self, inputs: Inputs, words: Words, /) -> Iterator[EncodedInputs]:
-        """Encode a table's rows as one batch, with remarks such as unused columns."""
-        if not isinstance(inputs, Table) or (columns := self.form.columns) is None:
+        """Encode a table's rows as one batch, or a file's as many. The last has the remarks, such as unused columns."""
+        if not isinstance(inputs, Table | TableFile) or (columns := self.form.columns) is None:
             return super().encode_raw(inputs, words)
-        table = replace(inputs, notes=[*inputs.notes])
-        with as_input_invalid(), worded(words):
-            x = columns.encode(table, alone=True)
-            note_unused(table, [*map(table.find, (*columns.names, *self.form.learned))])
-        remarks = Remarks()
-        for remark, what in table.notes:
-            remarks.name(remark, what)
-        return iter([EncodedInputs(x, tuple(remarks.sentences()), table)])
+        if isinstance(inputs, TableFile):
+            return self._encode_pieces(str(inputs.path), self._read_pieces(inputs, columns), columns, words)
+        return iter([*self._encode_pieces(inputs.where, [inputs], columns, words)])
+
+    def _encode_pieces(
+        self, where: str, pieces: Iterable[Table], columns: Columns, words: Words
+    ) -> Iterator[EncodedInputs]:
+        notes = PieceNotes()
+        held: EncodedInputs | None = None
+        for piece in pieces:
+            table = replace(piece, notes=[*piece.notes])
+            if len(table):
+                if held is not None:
+                    yield held
+                with as_input_invalid(), worded(words):
+                    held = EncodedInputs(columns.encode(table, alone=True), table=table)
+                    note_unused(table, [*map(table.find, (*columns.names, *self.form.learned))])
+            notes.add(table)
+        if held is None:
+            raise InputInvalid(f"{where} has no rows: expected at least one")
+        yield replace(held, notes=tuple(notes.list_sentences()))
+
+    def _read_pieces(self, file: TableFile, columns: Columns) -> Iterator[Table]:
+        reading = self.form.request(file.origin.reading or Reading())
+        size = max(BATCH_NUMBERS // (columns.width + 8 * len(self.form.labels)), 1)
+        try:
+            with as_input_invalid():
+                # A total shows only in the light of all rows.
+                tables = (
+                    [read_table(file.path, reading)] if reading.totals == "skip" else read_pieces(file.path, reading)
+                )
+                for table in map(self.form.align_new_rows, tables):
+                    yield table.rows(slice(size))
+                    for begin in range(size, len(table), size):
+                        yield replace(table.rows(slice(begin, begin + size)), notes=[])
+        except OSError as error:
+            raise InputInvalid(f"{file.path} cannot be read: {error.strerror or error}") from error
 
     def _read_table(self, path: Path, origin: InputOrigin, body: bytes | None = None) -> Table:
         max_columns = None if body is None else bounds.compute_max_columns(self.interface)

@@ -1,12 +1,22 @@
 """Read a table's file of any length as a stream of tables, in constant memory."""
 
+import re
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Final
 
 from edgetrain.common.spool import Spool
+from edgetrain.common.text.figures import counted
+from edgetrain.common.text.printable import count_lines
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.tables.reading import Reading, Skipped, find_layout, join_pieces, read_rows
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.values import UNKNOWN_CATEGORIES
+
+#: The end of a note that lists rows.
+LINES: Final = re.compile(r", (?:line|row)s? ([\d, -]+)$")
 
 
 def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
@@ -17,3 +27,34 @@ def read_pieces(path: Path, reading: Reading) -> Iterator[Table]:
         table = join_pieces(path, reading, layout, [piece], skipped, Spool())
         skipped.clear()
         yield apply_renames(reading.apply(table), reading.rename_columns, reading.rename_values)
+
+
+class PieceNotes:
+    """Joins the notes of a table's pieces in constant memory. A remark lists the rows of its first piece, and counts later ones."""
+
+    def __init__(self) -> None:
+        #: By the remark without its examples in brackets: the notes of the first piece that has it, and the rows of the others.
+        self._first: dict[str, list[tuple[str, str]]] = {}
+        self._later = Counter[str]()
+        self._unit = ""
+
+    def add(self, piece: Table) -> None:
+        """Add the next piece's notes."""
+        known, self._unit = {*self._first}, piece.unit
+        for remark, what in piece.notes:
+            lines = LINES.search(what)
+            kind = remark.partition(f"{UNKNOWN_CATEGORIES} (")[0]
+            if kind not in known:
+                self._first.setdefault(kind, []).append((remark, what))
+            elif lines and (remark, what) not in self._first[kind]:
+                self._later[kind] += count_lines(lines[1])
+
+    def list_sentences(self) -> list[str]:
+        """Return a sentence for each remark."""
+        remarks = Remarks()
+        for kind, notes in self._first.items():
+            for remark, what in notes:
+                remarks.name(remark, what)
+            if self._later[kind]:
+                remarks.name(notes[-1][0], f"and {counted(self._later[kind], f'later {self._unit}')}")
+        return remarks.sentences()

@@ -25,6 +25,7 @@ from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.refusals import name_request_option
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs, join_answers
+from edgetrain.models.inference.batches import RowBatches
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.onnx_detector import OnnxDetector
@@ -45,10 +46,13 @@ class Predictor:
     the model's output that has the answers.
     """
 
-    def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
+    def __init__(
+        self, folder: Path, threads: int = 1, delegate: str | None = None, *, in_batches: bool = False
+    ) -> None:
         """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`; for a trainer, `model.onnx`.
 
-        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator.
+        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator. With `in_batches`, a table's model answers
+        many rows at once, for which the folder has to stay.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
@@ -58,6 +62,7 @@ class Predictor:
         self.label_column: str = "label"
         self.model: FrozenModel | OnnxModel
         self._onnx: OnnxSpec | None = None
+        self._batches: RowBatches | None = None
         self.detector: Detector | OnnxDetector | None = None
         #: The histograms and ranges of the version's test examples, if it has any.
         self.reference: Reference | None = None
@@ -87,6 +92,8 @@ class Predictor:
             self.detector = self.model if isinstance(self.model, OnnxDetector) else None
         if TABLE_COLUMNS in spec.preprocessing:
             self.form = Form.from_spec(spec)[0]
+            if in_batches and isinstance(self.model, FrozenModel):
+                self._batches = RowBatches(folder, spec, self.model, self.output)
 
     def predict(
         self,
@@ -147,7 +154,9 @@ class Predictor:
         monitor, detector = self.monitor, self.detector
         if not (count or monitor.has_fences):
             return self._run_model(examples, min_score, max_detections)
-        examples = replace(examples, x=(x := MeasuredExamples(monitor.meter, examples.x)))
+        x = MeasuredExamples(monitor.meter, examples.x)
+        if not isinstance(examples.x, np.ndarray):  # they are measured while the model has them decoded
+            examples = replace(examples, x=x)
         if detector is None or not count or (min_score, max_detections) == (None, None):
             answers = usual = self._run_model(examples, min_score, max_detections)
         else:  # a box never suppresses one with a higher score, so one search serves both thresholds
@@ -177,16 +186,21 @@ class Predictor:
             return self.model.largest_tensor()
         return 0 if self._onnx is None else self._onnx.largest_tensor
 
-    def _compute_answers(self, examples: EncodedInputs) -> Answers:
-        """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
-        interface, onnx, x = self.interface, self._onnx, examples.x
-        outputs = []
+    def _compute_outputs(self, examples: EncodedInputs) -> Array:
+        x, outputs = examples.x, []
+        if self._batches is not None and isinstance(x, np.ndarray) and (together := self._batches.run(x)) is not None:
+            return together
         for row in range(len(x)):
             try:
                 outputs.append(self.model.run(x[row], self.output))
             except DataInvalid as error:
                 raise InputInvalid(f"{examples.name_row(row)}: {error}") from error
-        raw = np.stack(outputs)
+        return np.stack(outputs)
+
+    def _compute_answers(self, examples: EncodedInputs) -> Answers:
+        """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
+        interface, onnx, x = self.interface, self._onnx, examples.x
+        raw = self._compute_outputs(examples)
         raw = (np.moveaxis(raw, 1, -1) if onnx and onnx.classes_first else raw).reshape(len(x), *interface.steps, -1)
         if not (finite := np.isfinite(raw).reshape(len(x), -1).all(1)).all():
             row = int(finite.argmin())

@@ -16,7 +16,7 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs import bounds
 from edgetrain.inputs.arrays.encode import ensure_batch_axis, load_array, parse_numbers
-from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, JSON_ENDINGS, InputEncoder, Inputs, Recordings
+from edgetrain.inputs.encoders import ARRAY_ENDINGS, CSV, JSON_ENDINGS, InputEncoder, Inputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.images.spec import IMAGES
@@ -96,7 +96,7 @@ def read_body(
 
 def takes_option(encoder: InputEncoder, inputs: Inputs, name: str) -> bool:
     """Return whether a data option has an effect on how this input is read."""
-    return isinstance(inputs, Table | Recordings) and name in encoder.kind.reading_options
+    return isinstance(inputs, Table | TableFile | Recordings) and name in encoder.kind.reading_options
 
 
 def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
@@ -139,10 +139,13 @@ def read_input_file(
     path: Path,
     reading: Reading | None = None,
     options: Mapping[str, str] | None = None,
+    *,
+    is_streamed: bool = False,
 ) -> Inputs:
     """Read a file as a model's input. Unlike `read_file`, it needs no loaded model.
 
     `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table, and `options` for a log.
+    If it `is_streamed`, a table is read only while it is encoded.
     """
     ending, encoder = path.suffix.lower(), open_encoder(interface, form)
     origin = InputOrigin(str(path), reading, options or {})
@@ -154,7 +157,7 @@ def read_input_file(
             return encoder.apply_options(inputs, origin)
         if is_image_file(path):
             return [path]
-        return encoder.read_file(path, origin)
+        return encoder.open_file(path, origin) if is_streamed else encoder.read_file(path, origin)
     except OSError as error:
         raise InputInvalid(f"{path} cannot be read: {error.strerror or error}") from error
 

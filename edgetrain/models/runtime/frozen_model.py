@@ -1,4 +1,4 @@
-"""Run a version's `model.tflite` under LiteRT, on one example at a time."""
+"""Run a version's `model.tflite` under LiteRT."""
 
 import ctypes
 from collections.abc import Iterator
@@ -102,6 +102,17 @@ class FrozenModel:
             raise ProgramInvalid(f"{keys.MODEL_FILE} is not a model of this task: {error}") from error
         return self.read(output)
 
+    def run_batch(self, examples: Array, output: str) -> Array:
+        """Return an output for each example, after which `run` no longer works. Raises LiteRT's errors if the batch size is fixed."""
+        shape = len(examples), *self.shape
+        if tuple(self._input["shape"]) != shape:
+            self.interpreter.resize_tensor_input(self._input["index"], shape)
+            self.interpreter.allocate_tensors()
+            self._input["shape"] = shape
+        self.interpreter.set_tensor(self._input["index"], self.encoded(examples).reshape(shape))
+        self.interpreter.invoke()
+        return self._decode(self.interpreter.get_tensor(self.outputs[output]), output, None)
+
     def encoded(self, values: Array) -> Array:
         """Return numbers in the type of the model's input: for a quantised one, their nearest levels."""
         (scale, zero), kind = self._input["quantization"], self._input["dtype"]
@@ -112,7 +123,9 @@ class FrozenModel:
 
     def read(self, output: str, *, lowest: float | None = None) -> Array:
         """Return an output of the last run. Integers become the numbers that they stand for, and their lowest level `lowest`, if given."""
-        answer: Array = self.interpreter.get_tensor(self.outputs[output])[0]
+        return self._decode(self.interpreter.get_tensor(self.outputs[output])[0], output, lowest)
+
+    def _decode(self, answer: Array, output: str, lowest: float | None) -> Array:
         scale, zero = self._levels[output]
         if not scale:
             return answer

@@ -1,5 +1,6 @@
 """Run a task's learner on a client's examples, and measure a model that is no network (docs/adr/0074)."""
 
+import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, Final, NoReturn
@@ -81,19 +82,22 @@ class CachingLearner:
         self.learner = load_learner(spec)
         self._caches: dict[tuple[str, int], dict[str, Array]] = {}
         self._bytes = 0
+        self._lock = threading.Lock()
 
     def take_cache(self, data_id: str, first_row: int) -> dict[str, Array]:
         """Remove and return a batch's cache, which is empty at first."""
-        cache = self._caches.pop((data_id, first_row), {})
-        self._bytes -= sum(array.nbytes for array in cache.values())
+        with self._lock:
+            cache = self._caches.pop((data_id, first_row), {})
+            self._bytes -= sum(array.nbytes for array in cache.values())
         return cache
 
     def keep_cache(self, data_id: str, first_row: int, cache: dict[str, Array]) -> None:
         """Store a batch's cache, if its data have an id and there is room."""
         size = sum(array.nbytes for array in cache.values())
-        if data_id and size and self._bytes + size <= limits.LEARNER_CACHE_BYTES:
-            self._caches[data_id, first_row] = cache
-            self._bytes += size
+        with self._lock:
+            if data_id and size and self._bytes + size <= limits.LEARNER_CACHE_BYTES:
+                self._caches[data_id, first_row] = cache
+                self._bytes += size
 
 
 _OF_PROGRAMS: Final = WeakKeyDictionary[TrainingProgram, CachingLearner]()

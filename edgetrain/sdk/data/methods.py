@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never
 
+from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import shortened
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.sdk.session import Session, format_task_argument
 
@@ -95,8 +95,8 @@ class DataMethods:
                 session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
             )
         session.imported[chosen.name] = chosen
-        for note in document.notes:
-            reporter.note(shortened(note))
+        for note in condense(document.notes):
+            reporter.note(note)
         return document
 
     def task(self, task: str | Path) -> "Task":

@@ -77,7 +77,7 @@ def evaluate(model: str | Path, data: str | Path | DataOptions) -> EvaluationDoc
     found = sorted(folder.glob(f"models/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [*folder.glob(keys.SPEC_FILE)]
     if len(found) != 1:
         raise UsageError(
-            f"{model} has no {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --out`"
+            f"{model} has no {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --save`"
         )
     buckets = folder / "data", folder / "models"
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None

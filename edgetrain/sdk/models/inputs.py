@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from os import PathLike
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
@@ -32,6 +32,9 @@ from edgetrain.inputs.refusals import (
 )
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
 from edgetrain.models.inference.reading import parse_instances, read_input_file, takes_option
+
+#: Files up to this size together are checked before the first answer. Longer ones are streamed.
+MAX_WHOLE_BYTES: Final = 2**20
 
 
 @dataclass(frozen=True)
@@ -104,8 +107,12 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         if others:
             notes.append(f"Skipped files: {len(others):,} ({listed(others)})")
     for_logs = {name: getattr(options, name) for name in options.given() if name not in ("csv", *READING)}
+    is_long = sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
     read = [
-        read_input_file(encoder.interface, encoder.form, file, parse_table_options(options), for_logs) for file in files
+        read_input_file(
+            encoder.interface, encoder.form, file, parse_table_options(options), for_logs, is_streamed=is_long
+        )
+        for file in files
     ]
     for name in options.given():
         if name != "csv" and not all(takes_option(encoder, inputs, name) for inputs in read):

@@ -3,7 +3,7 @@
 import csv
 import re
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TextIO
@@ -72,7 +72,7 @@ class Predictions:
             next(rows)
         csv.writer(file, lineterminator="\n").writerows(rows)
 
-    def _list_rows(self) -> Iterator[list[Any]]:
+    def _list_rows(self) -> Iterator[Sequence[Any]]:
         """Yield the header and the rows of the CSV file."""
         labels, first = [*map(_as_text, self.labels)], dict[str, Iterable[Any]]()
         if self.files is not None:
@@ -90,12 +90,15 @@ class Predictions:
             for place, found in zip(places, self.objects, strict=True):
                 yield from [[*place, labels[one.label], *one.row()[1:]] for one in found] or [[*place, *[""] * 6]]
             return
-        has_steps = self.values.ndim > 2  # rows, labels
-        yield [*first, "step", "prediction", *labels] if has_steps else [*first, *labels]
+        if self.values.ndim == 2:  # rows, labels
+            yield [*first, *labels]
+            columns = (map("{:.7g}".format, column) for column in self.values.T.tolist())
+            yield from zip(*first.values(), *columns, strict=True)
+            return
+        yield [*first, "step", "prediction", *labels]
         for place, steps in zip(places, self.values.reshape(len(self.values), -1, len(labels)).tolist(), strict=True):
             for step, values in enumerate(steps):
-                best = [step, labels[values.index(max(values))]] if has_steps else []
-                yield [*place, *best, *(f"{value:.7g}" for value in values)]
+                yield [*place, step, labels[values.index(max(values))], *(f"{value:.7g}" for value in values)]
 
 
 def predict(model: str | Path, rows: "RowsLike") -> Predictions:
@@ -113,11 +116,11 @@ def predict(model: str | Path, rows: "RowsLike") -> Predictions:
 
 
 def predict_in_batches(model: str | Path, rows: "RowsLike") -> Iterator[Predictions]:
-    """Yield the result of `predict` in pieces, so that a long recording needs bounded memory."""
+    """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
     folder = _find_model_folder(model)
     try:
         with quiet():  # LiteRT prints a greeting
-            predictor = Predictor(folder)
+            predictor = Predictor(folder, in_batches=True)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
     return answer_in_batches(predictor.encoder, rows, predictor.answer_examples)
@@ -140,7 +143,7 @@ def _find_model_folder(model: str | Path) -> Path:
         raise UsageError(without_onnx(f"the task in {model}", "download or simulate it again, by its file"))
     if len(found) != 1 or not any(found[0].with_name(name).is_file() for name in (keys.SPEC_FILE, keys.DETECTOR_FILE)):
         raise UsageError(
-            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --out`"
+            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --save`"
         )
     return found[0].parent
 
@@ -167,7 +170,7 @@ def answer_in_batches(
     """
     parts, interface = read_parts(encoder, data), encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
-    # Faults in tables and arrays show here, before the first answer.
+    # Faults in short tables and in arrays show here, before the first answer.
     encoded = [encoder.encode(part.inputs, parts.words) for part in parts.parts]
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()

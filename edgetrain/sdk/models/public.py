@@ -141,11 +141,13 @@ class Models:
     def predict_in_batches(
         self, task: str | Path, rows: "RowsLike", *, version: int | None = None
     ) -> Iterator["Predictions"]:
-        """Yield the result of `predict` in pieces, so that a long log or sound needs bounded memory."""
+        """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory."""
+        from edgetrain.contracts import TaskSpec
         from edgetrain.models.inference.versions import explain_unusable, list_needed_files
         from edgetrain.sdk.models.predictions import predict_batches_from_files
         from edgetrain.sdk.models.registry import fetch_version_files
         from edgetrain.server.state.live_version import read_served_pointer
+        from edgetrain.storage.base import parse_record
 
         manifest = self._find(task, version)
         live = read_served_pointer(self._session.federation.models, manifest.task)
@@ -160,6 +162,8 @@ class Models:
             raise UsageError(why)
         else:
             files = fetch_version_files(self._session.federation, manifest, list_needed_files(manifest))
+            if keys.SPEC_FILE in files and parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec).is_standalone:
+                files |= fetch_version_files(self._session.federation, manifest, [keys.WEIGHTS_FILE])
         return (replace(batch, version=manifest.version) for batch in predict_batches_from_files(files, rows))
 
     def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":

@@ -23,6 +23,7 @@ from edgetrain.contracts.metrics import means_words
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.federated.weights import encode
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.tasks.base import Task
 
@@ -68,6 +69,12 @@ class Result:
             last, self.client_means
         )
         return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
+
+    def _repr_html_(self) -> str:
+        """Show it in a notebook."""
+        from edgetrain.sdk.runs.notebook_view import format_result
+
+        return format_result(self.run)
 
     @cached_property
     def weights(self) -> Mapping[str, npt.NDArray[Any]]:
@@ -211,6 +218,8 @@ class Result:
             keys.SPEC_FILE: self._spec.model_dump_json().encode(),
             **self._reference,
         }
+        if self._spec.is_standalone:
+            files[keys.WEIGHTS_FILE] = encode(self._trained)
         return predict_from_files(
             files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows
         )

@@ -4,7 +4,8 @@ import logging
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import closing, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager, nullcontext
+from dataclasses import replace
 from functools import partial
 from itertools import cycle
 from pathlib import Path
@@ -25,18 +26,23 @@ from edgetrain.contracts import (
     TaskSpec,
     TrainClientRequest,
 )
-from edgetrain.errors import ProgramInvalid, TaskInvalid
+from edgetrain.errors import PermanentError, ProgramInvalid, TaskInvalid
+from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.runtime.metrics.tallies import Tally
-from edgetrain.models.runtime.programs import Program
+from edgetrain.models.runtime.programs import Load, Program
+from edgetrain.models.runtime.steps import examples_trained
 from edgetrain.models.runtime.trainers.program import load_program
 from edgetrain.models.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.sdk.simulation.joined_sums import JoinedSums, can_join
 from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.server.rounds.evaluate_model import MeasureClients, compute_client_tally
 from edgetrain.server.rounds.run_loop import CohortTrainer
-from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.rounds.train_client import ProgramCache, train_client
+from edgetrain.server.rounds.shared import RoundStores, read_run_index
+from edgetrain.server.rounds.train_client import ClientExamples, ProgramCache, train_client
 from edgetrain.server.state.memory_state_table import MemoryStateTable
+from edgetrain.server.state.run_history import read_run_record
 from edgetrain.storage.folder import FolderStore, PrivateFolder
 from edgetrain.storage.packed_folder import PackedFolder
 from edgetrain.tasks.base import Task
@@ -47,17 +53,52 @@ PATIENCE_SECONDS: Final = 1e9
 MAX_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
+#: The inputs that a process keeps in memory, and the fewest for which a client counts.
+MAX_HELD_INPUTS: Final = 2**23
+MIN_HELD_INPUTS: Final = 2**10
+#: Other processes cost more than they save up to these products of weights and trained examples, for a client and for a round.
+MAX_LIGHT_CLIENT: Final = 20_000_000
+MAX_LIGHT_ROUND: Final = 1_000_000_000
+#: If such a round takes longer nevertheless, as with convolutions, they train the rest of the run.
+MAX_LIGHT_SECONDS: Final = 0.5
+#: What a batch has written into the state table, and its clients' notes.
+Trained = tuple[list[Receipt], list[Refusal], list[str]]
 
 
 def _load_with_saved_features(body: bytes, spec: TaskSpec, delivery: Delivery) -> Program:
     """Load a program that shares its features with the other processes, and with later simulations."""
-    if spec.features is None:
+    if spec.features is None or find_kind(spec) is LOGS:  # a window's are computed sooner than a file is opened
         return load_program(body, spec, delivery)
     return TrainingProgram(body, spec, cache=cache_folder("features"))
 
 
+class HoldingCache(ProgramCache):
+    """Also keeps the examples of small clients from round to round."""
+
+    def __init__(self, load: Load) -> None:
+        super().__init__(load)
+        self._examples: dict[str, ClientExamples] = {}
+        self._inputs = 0
+
+    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
+        """See `ProgramCache`. A trainer's code gets its own examples each time."""
+        if member.sha256 in self._examples:
+            return self._examples[member.sha256]
+        examples = super().read_examples(stores, program, member)
+        inputs = max(member.num_examples * program.spec.x.size, MIN_HELD_INPUTS)
+        if program.spec.trainer is None and self._inputs + inputs <= MAX_HELD_INPUTS:
+            self._examples[member.sha256] = examples
+            self._inputs += inputs
+        return examples
+
+    def forget_examples(self) -> None:
+        """Free their memory."""
+        self._examples.clear()
+        self._inputs = 0
+
+
 #: The training program of this process.
-PROGRAMS: Final = ProgramCache(_load_with_saved_features)
+PROGRAMS: Final = HoldingCache(_load_with_saved_features)
 
 
 def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bool = False) -> RoundStores:
@@ -99,6 +140,7 @@ def program_loaded(stores: RoundStores, task: Task, program_id: str) -> Iterator
     try:
         yield
     finally:
+        PROGRAMS.forget_examples()
         if task.is_trainer:
             PROGRAMS.forget()
 
@@ -111,28 +153,63 @@ def start_workers(
     say: Callable[[str], None] | None = None,
     *,
     has_trainer: bool = False,
+    needs_updates: bool = True,
 ) -> Iterator[tuple[CohortTrainer, MeasureClients]]:
-    """Yield the functions that train a cohort and measure a model in other processes, and end these afterwards.
+    """Yield the functions that train a cohort and measure a model, and end their processes afterwards.
 
     `stores` are those below `folder`. `say` receives the different reasons for which clients were refused, and a
-    trainer's different notes.
+    trainer's different notes. Unless a number of `processes` is given, this one does light work itself, and if the caller does not
+    say that it `needs_updates`, computes a learner's total at once.
     """
     state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
     cores, told, are_short = usable_cores(), set[str](), False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), has_trainer)
+    joined: JoinedSums | None = None
+    is_light = False
     alike = _alike() if has_trainer else {}
     pool = Processes(cores, processes or max(1, cores // int(alike.get(OPENMP, 1))), alike)
-    with libraries_limited_to(cores), closing(pool):
+    with libraries_limited_to(cores), closing(pool), ExitStack() as one_core:
 
         def tell(message: str, start: str) -> None:
             if say is not None and message not in told and len(told) < MAX_NOTES:
                 told.add(message)
                 say(f"{start}: {message}")
 
+        def choose_way(run: RunRecord) -> None:
+            nonlocal joined, is_light
+            program = PROGRAMS.get(stores, run.task, run.program_id)
+            examples = sum(member.num_examples for member in read_run_index(stores, run).clients)
+            if not needs_updates and isinstance(program, TrainingProgram) and can_join(run, program, examples):
+                joined = JoinedSums(stores, PROGRAMS, program, run)
+            elif _is_light(run, program.spec, examples):
+                is_light = True
+                one_core.enter_context(libraries_limited_to(1))
+
+        def train_batches(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> Iterator[Trained]:
+            nonlocal is_light
+            left = join_batches(batches, 1 if is_light else pool.most) if are_short else [*batches]
+            began = time.thread_time()
+            while is_light and left:
+                yield _train_batch(stores, has_trainer, cohort.run_id, cohort.round, left.pop())
+                if time.thread_time() - began > MAX_LIGHT_SECONDS:
+                    is_light = False
+                    one_core.close()
+            yield from pool.map(partial(work, cohort.run_id, cohort.round), left)
+
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
-            nonlocal are_short
-            sent, seconds = join_batches(batches, pool.most) if are_short else batches, 0.0
-            for receipts, refusals, notes in pool.map(partial(work, cohort.run_id, cohort.round), sent):
+            nonlocal are_short, joined
+            if cohort.round == 1 and processes is None and not has_trainer:
+                choose_way(read_run_record(runs, cohort.run_id))
+            if joined is not None:
+                try:
+                    with quiet():  # LiteRT prints a greeting
+                        joined.train(cohort.round)
+                except PermanentError:  # one by one, the faulty client is refused by its name
+                    joined = None
+                else:
+                    return
+            seconds = 0.0
+            for receipts, refusals, notes in train_batches(cohort, batches):
                 for receipt in receipts:
                     seconds += receipt.seconds or 0.0
                     runs.know(receipt.key, receipt.sha256)
@@ -146,9 +223,17 @@ def start_workers(
 
         def measure(run: RunRecord, number: int, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
             each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, number, model)
-            return list(pool.map(each, tests))
+            return list(map(each, tests) if is_light or joined else pool.map(each, tests))
 
         yield train, measure
+
+
+def _is_light(run: RunRecord, spec: TaskSpec, examples: int) -> bool:
+    """Return whether a run's clients have little to compute, and run no code of the user's."""
+    if spec.features is not None or spec.learner is not None or run.input.strategy.code is not None:
+        return False
+    work = spec.parameters * examples_trained(-(-examples // (run.clients or 1)), run.client)
+    return work <= min(MAX_LIGHT_CLIENT, MAX_LIGHT_ROUND / run.input.clients_per_round)
 
 
 def _alike() -> dict[str, str]:
@@ -171,19 +256,19 @@ def _measure(
     return compute_client_tally(stores, PROGRAMS, run, number, model, test)
 
 
-def _train(
-    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
-) -> tuple[list[Receipt], list[Refusal], list[str]]:
-    """Train a batch as TrainClient does. Return what it wrote into the state table, and its clients' notes."""
+def _train(folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch) -> Trained:
+    stores = folder_stores(folder, MemoryStateTable(), is_private=is_private)
+    return _train_batch(stores, is_trainer, run_id, number, batch)
+
+
+def _train_batch(stores: RoundStores, is_trainer: bool, run_id: str, number: int, batch: ClientBatch) -> Trained:
+    """Train a batch as TrainClient does, with a state table of its own."""
     state_table, notes = MemoryStateTable(), list[str]()
     deadline = time.time() + PATIENCE_SECONDS
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
-    logging.getLogger(train_client.__module__).setLevel(logging.ERROR)  # the state table has the refusals
-    with nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
-        train_client(
-            SharedStores(folder_stores(folder, state_table, is_private=is_private)),
-            PROGRAMS,
-            request,
-            note=notes.append,
-        )
+    logger = logging.getLogger(train_client.__module__)
+    with ExitStack() as stack, nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
+        stack.callback(logger.setLevel, logger.level)
+        logger.setLevel(logging.ERROR)  # the state table has the refusals
+        train_client(SharedStores(replace(stores, state_table=state_table)), PROGRAMS, request, note=notes.append)
     return list(state_table.receipt_rows.values()), list(state_table.refusal_rows.values()), notes

@@ -15,9 +15,10 @@ from edgetrain.common.p256 import new_key
 from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
+from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.text.printable import shortened
-from edgetrain.contracts import EvaluatedRound, Manifest
+from edgetrain.common.whole_files import replace_file
+from edgetrain.contracts import EvaluatedRound, Manifest, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.results import add_caveats
 from edgetrain.errors import UsageError
@@ -38,12 +39,20 @@ from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.personal_models import own_files, own_models
+from edgetrain.sdk.runs.personal_models import PersonalModels, own_files, own_models
 from edgetrain.sdk.runs.records import read_run, round_document
 from edgetrain.sdk.runs.results import Result
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, is_default, measure_baselines
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
+from edgetrain.sdk.simulation.kept_files import (
+    HISTORY_FILE,
+    MAX_SILENT_BYTES,
+    REPORT_FILE,
+    claim_folder,
+    copy_version,
+    estimate_kept_bytes,
+)
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
@@ -52,13 +61,13 @@ from edgetrain.server.reports.image_files import images_of
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.run_loop import execute_run
 from edgetrain.server.rounds.shared import RoundStores, read_spec
-from edgetrain.server.state.current_task import may_have_notes
+from edgetrain.server.state.current_task import may_have_notes, read_index
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.features import Draft
-from edgetrain.server.validation.run import check_run
+from edgetrain.server.validation.run import CheckedRun, check_run
 from edgetrain.server.validation.run_options import OtherRunOptions
 from edgetrain.server.validation.unused import notes_on_unused
 from edgetrain.storage.base import read_record
@@ -93,6 +102,7 @@ def simulate(
     model: str | None = None,
     seed: int = 0,
     strategy: Any = None,
+    save: str | Path | None = None,
     folder: str | Path | None = None,
     baselines: bool | None = None,
     cores: int | None = None,
@@ -131,12 +141,13 @@ def simulate(
             from tables, DataFrames or arrays: `trees`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
-        folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`, and a trainer's
-            `state_dict.safetensors` and `export`. Default: nothing is kept.
+        save: A new or empty folder for the model, `history.csv` and `report.html`, and a trainer's `state_dict.safetensors` and
+            `export`. Default: no file is kept.
+        folder: In place of `save`: a folder that also gets the data, and all records and updates of each round.
         baselines: Whether to compare the run with all data in one place, each client alone, and new clients. Default: for generated
             tasks on tables or frozen backbones, without privacy.
         cores: The most cores that the rounds use. Default: all.
-        processes: The most processes that train clients. They share the cores. Default: one for each core.
+        processes: The most processes that train clients. They share the cores. Default: one for each core, unless the work is light.
         on_round: Called with each finished round.
         progress: Whether notes and a progress bar are shown on standard error.
         say: Receives the notes instead.
@@ -162,7 +173,11 @@ def simulate(
     check_combinations(draft)
     for note in notes_on_unused(draft):
         reporter.note(note)
-    kept = None if folder is None else _empty_folder(from_home(folder))
+    if save is not None and folder is not None:
+        raise UsageError("save= cannot be combined with folder=, which keeps the same and more: expected one of them")
+    named = save if folder is None else folder
+    kept = None if named is None else from_home(named)
+    whole = None if folder is None else kept
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
     if not isinstance(baselines, bool | None):
@@ -187,6 +202,8 @@ def simulate(
     )
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
+        if kept is not None:
+            stack.enter_context(claim_folder(kept))
         stack.enter_context(limited_to(cores))
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
@@ -196,31 +213,43 @@ def simulate(
         wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
         built = build_first_program(chosen, source, model, reporter.note)  # before anything is written
-        place = kept or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
+        place = whole or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
         stores = replace(
-            folder_stores(place, MemoryStateTable(), is_private=not kept), keeper=Keeper(new_key(), MemoryAnswers())
+            folder_stores(place, MemoryStateTable(), is_private=not whole), keeper=Keeper(new_key(), MemoryAnswers())
         )
-        tidy = None if kept else TidyFolder(place / "runs")
+        tidy = None if whole else TidyFolder(place / "runs")
         stores = stores if tidy is None else replace(stores, runs=tidy)
         federation = wrap_as_federation(stores)
         counting = reporter.counting("folders") if chosen.reads_own_data else None
         imported = import_task(
             federation, chosen, source, seed=seed, model=model, progress=lambda _: None, counting=counting, built=built
         )
-        for note in imported.notes:
-            reporter.note(shortened(note))
+        index = read_index(stores.data, chosen.name)
+        if all(member.is_counted for member in index.clients):
+            reporter.note(f"Read {imported.describe_sizes()}.")
+        for note in condense(index.notes):  # the verdict has the caveats
+            reporter.note(note)
         run_input = complete_input(federation, wanted, lambda: chosen)
         if not chosen.reads_own_data and (held_out := hold_out_for_own_models(federation, run_input)) is not None:
             reporter.note(held_out)
         if may_have_notes(stores.models, wanted.parsed) or find_settings(chosen) is not None:
             for note in check_run(StoredContext(stores, None, is_simulated=True), run_input).notes:
                 reporter.note(note)
+        if whole is not None:
+            _warn_of_size(whole, check_run(StoredContext(stores, None, is_simulated=True), run_input), reporter)
         building.close()
         stack.enter_context(program_loaded(stores, chosen, imported.program_id))
         playing = stack.enter_context(ExitStack())
         tell = reporter.note if chosen.is_trainer or chosen.learner else None
         train, measure = playing.enter_context(
-            start_workers(place, stores, processes, tell, has_trainer=chosen.is_trainer)
+            start_workers(
+                place,
+                stores,
+                processes,
+                tell,
+                has_trainer=chosen.is_trainer,
+                needs_updates=bool(whole or wanted.input.get("run_id")),
+            )
         )
         count = playing.enter_context(reporter.counting("rounds"))
 
@@ -259,35 +288,64 @@ def simulate(
         playing.close()
         has_owners = not isinstance(source, Split) and getattr(source, "has_owners", True)
         rounds = document.model.round or len(document.rounds)
-        finished = FinishedRun(stores, chosen, facts, weights, own, rounds, run_options, has_owners)
-        if baselines or (baselines is None and is_default(finished, reporter)):
-            document = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
-        page = report(facts, images_of(stores.data, facts), worth=document.baselines)
-        if kept is None and own.settings.is_personal:
+        if whole is None and own.settings.is_personal:
             own = replace(own, data=KeptStates(place / "data"))
+        images = images_of(stores.data, facts)
+        page = report(facts, images, notes=index.notes)
         result = Result(
             document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter, reference
         )
-    note_verdict(reporter, result.verdict)
+        if kept is not None:
+            if whole is None:
+                copy_version(place / "models", spec, published.version, kept)
+            replace_file(kept / REPORT_FILE, page.encode())
+            result.save_history(kept / HISTORY_FILE)
+            _save_own_models(kept, own, spec, weights, frozen, reference)
+        has_refusals = any(round_.refused for round_ in document.rounds)
+        finished = FinishedRun(
+            stores, chosen, facts, weights, own, rounds, run_options, has_owners, bool(baselines), has_refusals
+        )
+        try:
+            note_verdict(reporter, result.verdict)
+            for caveat in index.caveats:
+                if result.verdict is None or caveat not in result.verdict.summary:
+                    reporter.note(caveat)
+            if baselines or (baselines is None and is_default(finished, reporter)):
+                result.run = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
+                page = report(facts, images, worth=result.baselines, notes=index.notes)
+                if kept is not None:
+                    replace_file(kept / REPORT_FILE, page.encode())
+        except KeyboardInterrupt:
+            reporter.note("The report has no baselines, because of Ctrl-C. The run's model is complete.")
     for line in () if result.baselines is None else list_lines(result.baselines):
         reporter.note(line)
-    if kept is not None:
-        (kept / "report.html").write_text(page, encoding="utf-8")
-        result.save_history(kept / "history.csv")
+    if kept is not None and exporter is not None:  # last, because the user's code may fail
+        result.export(kept)
         for client in own.clients:
-            (kept / "clients" / client).mkdir(parents=True)
-            files = own_files(spec, own.weights(client, spec, weights), frozen) | {
-                keys.SPEC_FILE: spec.model_dump_json().encode()
-            }
-            if reference is not None:
-                files[keys.REFERENCE_FILE] = reference
-            for name, body in files.items():
-                (kept / "clients" / client / name).write_bytes(body)
-        if exporter is not None:  # last, because the user's code may fail
-            result.export(kept)
-            for client in own.clients:
-                result.for_client(client).export(kept / "clients" / client)
+            result.for_client(client).export(kept / "clients" / client)
     return result
+
+
+def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
+    if (size := estimate_kept_bytes(run)) > MAX_SILENT_BYTES:
+        reporter.note(
+            f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. --save (save= in "
+            "Python) keeps only the model, the history and the report."
+        )
+
+
+def _save_own_models(
+    folder: Path, own: PersonalModels, spec: TaskSpec, weights: Weights, frozen: bytes | None, reference: bytes | None
+) -> None:
+    """Write each client's personal model into `clients/CLIENT`."""
+    for client in own.clients:
+        (folder / "clients" / client).mkdir(parents=True)
+        files = own_files(spec, own.weights(client, spec, weights), frozen)
+        files[keys.SPEC_FILE] = spec.model_dump_json().encode()
+        if reference is not None:
+            files[keys.REFERENCE_FILE] = reference
+        for name, body in files.items():
+            (folder / "clients" / client / name).write_bytes(body)
 
 
 def _measure_export(
@@ -305,13 +363,6 @@ def _measure_export(
     with random_state_kept():
         check = measure_on_test_set(federation, manifest, exporter, export, weights)
     return replace(exporter, attached=lambda: files), describe_difference(check)
-
-
-def _empty_folder(folder: Path) -> Path:
-    """Return the folder if it has no file. A simulation that could not read its data leaves empty folders in it."""
-    if folder.is_file() or any(path.is_symlink() or not path.is_dir() for path in folder.rglob("*")):
-        raise UsageError(f"{folder} is not empty: choose a new or empty folder")
-    return folder
 
 
 class _NoExecutions:

@@ -9,11 +9,14 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.common.pieces import Body
+from edgetrain.federated.headers import ByteSource, MemorySource
 from edgetrain.storage.base import StoredObject, Written
 from edgetrain.storage.folder import VERSION, FolderStore, PrivateFolder
 
 #: Endings of the records that never become files, because the processes that train do not read them.
 IN_MEMORY: Final = ("/batches.json", "/sealed.json", "/closed.json", "/evaluated.json")
+#: So many bytes of the updates that this process makes in a round never become files, either.
+MAX_HELD_BYTES: Final = 2**26
 
 
 class TidyFolder(PrivateFolder):
@@ -24,6 +27,8 @@ class TidyFolder(PrivateFolder):
         self._records: dict[str, tuple[bytes, StoredObject | None]] = {}
         #: An earlier round that is still on the disk, because it is the best so far.
         self._best: int | None = None
+        self._updates: list[str] = []
+        self._held_bytes = 0
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
         """See `ObjectStore`."""
@@ -33,11 +38,24 @@ class TidyFolder(PrivateFolder):
         """See `ObjectStore`."""
         return self._records[key][1] if key in self._records else super().find(key, version_id=version_id)
 
+    def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
+        """See `ObjectStore`."""
+        if key in self._records:
+            return MemorySource(self._records[key][0])
+        return super().open(key, version_id=version_id, size=size)
+
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """See `ObjectStore`."""
-        if not key.endswith(IN_MEMORY):
+        if (
+            key.split("/")[-2] == "updates"
+            and not key.endswith(".json")
+            and self._held_bytes + len(body) <= MAX_HELD_BYTES
+        ):
+            self._held_bytes += len(body)
+            self._updates.append(key)
+        elif not key.endswith(IN_MEMORY):
             return super().put_once(key, body, content_type=content_type)
-        if (standing := self.find(key)) is not None:
+        if key in self._records and (standing := self.find(key)) is not None:
             return Written(standing, created=False)
         record = bytes(body)
         stored = StoredObject(key, VERSION, hashlib.sha256(record).hexdigest(), len(record))
@@ -46,6 +64,9 @@ class TidyFolder(PrivateFolder):
 
     def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
         """Give the files of this round's updates and sums to the next round, and free the disk of earlier rounds, except the `best`."""
+        while self._updates:
+            self._records.pop(self._updates.pop(), None)
+        self._held_bytes = 0
         for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
             self.recycle(key.rpartition("/")[0] + "/")
         for earlier in (self._best, number - 1):

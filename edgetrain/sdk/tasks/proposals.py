@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from edgetrain.common.options import flag
 from edgetrain.common.reporter import SILENT, Reporter
+from edgetrain.common.text.brevity import Detail, condense
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.kinds import Proposal, TaskRequest, load_propose_module
 from edgetrain.datasets.options import DataOptions, detect_format
@@ -89,10 +90,10 @@ def open_or_generate_task(
             file.write_text(proposal.source, encoding="utf-8")
             stop_recording()
         basis = proposal.basis or f"from the data in {place}"
-        reporter.note(f"Task {name} does not exist yet. Generated {file} {basis}:")
-        for reason in proposal.reasons:
-            reporter.note(f"- {reason}")
-        reporter.note(f"\n{proposal.source}")
+        reporter.note(f"Task {name} does not exist yet. Generated {file} {basis}{':' if proposal.reasons else '.'}")
+        for reason in condense(proposal.reasons, "- "):
+            reporter.note(reason)
+        reporter.note(Detail(f"\n{proposal.source}"))
         note_hidden_module(file, reporter.note)
         if proposal.basis is None:
             yield get_task_lazily(path, reporter.note)

@@ -3,13 +3,14 @@
 from typing import Final
 
 from edgetrain.common.text.figures import counted, format_metric
+from edgetrain.contracts import metric_of
 from edgetrain.contracts.baselines import Baseline, Baselines
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command
 
 TITLE: Final = "What federating is worth"
-#: A row's field -> its heading, and the conclusion if it is better than the run, worse, or similar.
+#: A row's field -> its name in the conclusion, and the words if it is better than the run, worse, or similar.
 ROWS: Final = {
     "pooled": (
         "all data in one place",
@@ -17,7 +18,6 @@ ROWS: Final = {
         "pooling the data gave a worse model",
         "federating is about as good as pooling the data",
     ),
-    "federated": ("federated",),
     "alone": (
         "each client alone",
         "clients do better alone",
@@ -30,6 +30,12 @@ ROWS: Final = {
         "the model is worse for new clients",
         "the model is about as good for new clients",
     ),
+}
+#: What each row's model has learned from.
+TRAINED_ON: Final = {
+    "pooled": "all data in one place",
+    "alone": "each client alone",
+    "new_client": "other clients (as for a new client)",
 }
 
 
@@ -53,7 +59,7 @@ def list_lines(baselines: Baselines) -> list[str]:
     rows = _list_cells(baselines)
     first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
     return [
-        f"{TITLE}:",
+        f"{TITLE} ({_describe_metric(baselines.metric)}):",
         *(f"  {way:<{first}}  {own:>{second}}  {run:>{third}}  {about}" for way, own, run, about in rows),
         baselines.conclusion,
         *baselines.caveats,
@@ -70,7 +76,7 @@ def build_section(baselines: Baselines | None) -> Markup | None:
         "worth",
         TITLE,
         element("p", baselines.conclusion, class_="lead"),
-        table("Each way to train, and this run on the same test examples", columns, rows, numbers=(1, 2)),
+        table(f"Other ways to train ({_describe_metric(baselines.metric)})", columns, rows, numbers=(1, 2)),
         [element("p", caveat, class_="note") for caveat in baselines.caveats],
         [(element("p", advice.text), command(advice.command)) for advice in baselines.advice],
     )
@@ -79,15 +85,18 @@ def build_section(baselines: Baselines | None) -> Markup | None:
 def _list_cells(baselines: Baselines) -> list[tuple[str, ...]]:
     """Return the table's headings and its rows."""
     metric = baselines.metric
-    rows: list[tuple[str, ...]] = [("training", metric, "this run", "tested on")]
-    for name, (heading, *_) in ROWS.items():
+    of_run = "your personal models" if baselines.is_personal else "your federated model"
+    rows: list[tuple[str, ...]] = [("another model, trained on", "that model", of_run, "both tested on")]
+    for name, heading in TRAINED_ON.items():
         row: Baseline = getattr(baselines, name)
         figures = (format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated))
-        personal = ""
-        if name == "federated" and baselines.is_personal:
-            personal = ", personal models"
-        rows.append((heading + personal, *figures, _describe_test(row, baselines.clients)))
+        rows.append((heading, *figures, _describe_test(row, baselines.clients)))
     return rows
+
+
+def _describe_metric(name: str) -> str:
+    metric = metric_of(name)
+    return f"{name.replace('_', ' ')}, {'lower' if metric.is_error else 'higher'} is better"
 
 
 def _describe_test(row: Baseline, clients: int) -> str:

@@ -1,9 +1,10 @@
 """Build one run's report as a self-contained HTML file without scripts or requests."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain import __version__
+from edgetrain.common.text.printable import shortened
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.metrics import heading_of, noise_words
@@ -37,6 +38,7 @@ CONTENTS: Final = {
     "refused": "Refused updates",
     "steps": "Time and data transfer",
     "cost": "Cost",
+    "notes": "Notes on the data",
     "settings": "Settings",
     "lineage": "Origin",
     "again": "Reproduce",
@@ -45,10 +47,17 @@ HTML: Final = "text/html; charset=utf-8"
 GOOD, BAD, ODD = "good", "bad", "odd"
 
 
-def report(facts: RunFacts, images: Mapping[int, ShownInput] | None = None, *, worth: Baselines | None = None) -> str:
+def report(
+    facts: RunFacts,
+    images: Mapping[int, ShownInput] | None = None,
+    *,
+    worth: Baselines | None = None,
+    notes: Sequence[str] = (),
+) -> str:
     """Return the file's text. All names and texts from outside are escaped.
 
     `pictures` are the inputs of the worst examples. Without them, it is a report to store: it has nothing that an erasure must remove.
+    `notes` are those of the import, which a private run's report leaves out.
     """
     facts = redact_run(facts)
     if facts.record.input.is_evaluation:
@@ -68,6 +77,7 @@ def report(facts: RunFacts, images: Mapping[int, ShownInput] | None = None, *, w
         sections.refusals(facts) if is_plain else None,
         work.steps(facts) if is_plain else None,
         work.money(cost) if is_plain else None,
+        _list_notes(notes) if notes and not facts.record.is_protected else None,
         work.settings(facts),
         work.lineage(facts),
         work.again(facts),
@@ -85,6 +95,10 @@ def report(facts: RunFacts, images: Mapping[int, ShownInput] | None = None, *, w
         figures(_figures(facts, cost.dollars)),
     ]
     return document(f"Run {facts.run_id}", heading, present, body, has_images=bool(select_images(images or {})))
+
+
+def _list_notes(notes: Sequence[str]) -> Markup:
+    return sections.section("notes", CONTENTS["notes"], element("ul", [element("li", shortened(one)) for one in notes]))
 
 
 def _note_deletion(facts: RunFacts) -> Markup | None:

@@ -23,6 +23,7 @@ from edgetrain.contracts import (
     ModelPointer,
     Receipt,
     Refusal,
+    RoundTerms,
     RunRecord,
     TrainClientRequest,
 )
@@ -53,6 +54,7 @@ logger = logging.getLogger(__name__)
 Result = TypeVar("Result")
 #: The work for a client, in two steps: the first ends when the update is computed, and the second stores it.
 ClientSteps = Generator[None, None, Result]
+ClientExamples = tuple[Inputs, dict[str, npt.NDArray[np.generic]]]
 
 
 class ProgramCache:
@@ -83,6 +85,10 @@ class ProgramCache:
                 weights.decode_as_views(read_verified(stores.runs, pointer.key, pointer.sha256)),
             )
         return self._model[1]
+
+    def read_examples(self, stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
+        """Return a client's examples. A function reads them anew each time, with the rights of that client."""
+        return read_client_examples(stores, program, member)
 
 
 def train_client(
@@ -147,6 +153,8 @@ class _BatchWork:
 
     run: RunRecord
     cohort: Cohort
+    terms: RoundTerms
+    programs: ProgramCache
     program: Program
     base: Tensors
     code: bytes
@@ -165,6 +173,8 @@ def _read_batch_work(
     return _BatchWork(
         run,
         cohort,
+        make_round_terms(run, cohort),
+        programs,
         program,
         programs.model(stores, cohort.base),
         read_client_code(stores.models, run),
@@ -230,8 +240,8 @@ def _train_one(stores: RoundStores, work: _BatchWork, client: str) -> ClientStep
 
 def _make_update(stores: RoundStores, work: _BatchWork, member: ClientData) -> TrainedUpdate:
     """Train on the client's examples."""
-    x, y = read_client_examples(stores, work.program, member)
-    assignment = Assignment(make_round_terms(work.run, work.cohort), member.client, work.cohort.base.sha256)
+    x, y = work.programs.read_examples(stores, work.program, member)
+    assignment = Assignment(work.terms, member.client, work.cohort.base.sha256)
     state = ClientStates(stores.data, member.client, work.run.run_id).read(work.cohort.last_updates.get(member.client))
     return make_update(
         work.program,
@@ -259,9 +269,7 @@ def _store_update(stores: RoundStores, cohort: Cohort, member: ClientData, updat
     return stored
 
 
-def read_client_examples(
-    stores: RoundStores, program: Program, member: ClientData
-) -> tuple[Inputs, dict[str, npt.NDArray[np.generic]]]:
+def read_client_examples(stores: RoundStores, program: Program, member: ClientData) -> ClientExamples:
     """Read a client's verified examples as inputs and targets, with any sample weights. Raise `DataInvalid` if the index disagrees."""
     try:
         body = read_verified(stores.data, member.key, member.sha256)

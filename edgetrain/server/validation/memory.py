@@ -69,6 +69,27 @@ def check_memory(
     )
 
 
+def check_example_memory(
+    memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex
+) -> None:
+    """Check that a function can hold the largest client's examples beside the model.
+
+    Raises:
+        InvalidRunInput: it cannot; the message names what changes this.
+    """
+    examples = 0 if run_input.is_evaluation else count_largest_client(run_input, index)
+    each = min(4 * spec.x.size, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
+    needed = client_mb(run_input, spec, client) + examples * each // limits.MIB
+    if examples and needed > memory.client_mb:
+        remedy = "divide them among more clients"
+        if needed <= limits.LAMBDA_MEMORY_MB:
+            remedy += f", or deploy with -c client_memory_size={_with_room(needed)}"
+        raise InvalidRunInput(
+            f"a client of task {spec.task!r} has {examples:,} examples: training on them needs at least {needed:,} MB, and "
+            f"client_memory_size is {memory.client_mb:,}: {remedy}"
+        )
+
+
 def estimate_frozen_memory(
     run_input: RunInput, spec: TaskSpec, client: ClientSettings, index: DataIndex, cost: FrozenCost
 ) -> FunctionMemory:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.contracts import (
     AT_SITES,
@@ -41,7 +41,7 @@ from edgetrain.server.validation.evaluations import check_evaluation, check_same
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_input, parse_input
 from edgetrain.server.validation.learners import check_learner_rounds, check_room_in_sums
-from edgetrain.server.validation.memory import check_memory, estimate_frozen_memory
+from edgetrain.server.validation.memory import check_example_memory, check_memory, estimate_frozen_memory
 from edgetrain.server.validation.peers import check_peer_run
 from edgetrain.server.validation.private_defaults import choose_dp_sgd, describe_scaling, replace_linear
 from edgetrain.server.validation.private_learning import check_private_learning
@@ -54,7 +54,7 @@ from edgetrain.server.validation.site_needs import (
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.server.validation.trainers import check_trainer_settings
 from edgetrain.server.validation.validation import explain_missing_validation
-from edgetrain.server.validation.workload import check_run_time
+from edgetrain.server.validation.workload import check_run_time, count_largest_client
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -103,6 +103,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     """
     wanted = context.resolve_base_version(_parse_within_quota(context, given))
     index = context.index(wanted)
+    wanted = _make_room_for_largest_client(wanted, index)
     sites = _check_sites(context, wanted)
     program, spec = context.program(index)
     declared = {row.name: row.declared for row in sites if row.declared is not None}
@@ -216,9 +217,26 @@ def _check_functions(
         return
     if cost is None:
         check_memory(memory, wanted, spec, client)
+        check_example_memory(memory, wanted, spec, client, index)
     else:
         check_memory(memory, wanted, spec, client, estimate_frozen_memory(wanted, spec, client, index, cost))
         check_run_time(memory, wanted, spec, client, index, cost)
+
+
+def _make_room_for_largest_client(wanted: RunInput, index: DataIndex) -> RunInput:
+    """Raise the default of `max_examples` to the next power of two that an imported client needs.
+
+    Raises:
+        InvalidRunInput: no value is enough.
+    """
+    largest = count_largest_client(wanted, index)
+    if largest <= wanted.max_examples or "max_examples" in wanted.model_fields_set or wanted.privacy is not None:
+        return wanted
+    if largest > limits.MAX_CLIENT_EXAMPLES:
+        raise InvalidRunInput(
+            f"a client has {largest:,} examples: expected at most {limits.MAX_CLIENT_EXAMPLES:,}; divide them among more clients"
+        )
+    return wanted.model_copy(update={"max_examples": 1 << (largest - 1).bit_length()})
 
 
 def _find_base_run(context: RunContext, base: Manifest | None) -> RunRecord | None:

@@ -11,6 +11,7 @@ from edgetrain import keys
 from edgetrain.common.installation import OF_TASKS, check_versions, install_command
 from edgetrain.common.phases import BUILDING, CHECKING, CONVERTING, FREEZING, IMPORTING, phase, shown
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.brevity import Detail
 from edgetrain.common.user_cache import cache_folder
 from edgetrain.contracts import Contract, TaskSpec
 from edgetrain.contracts.learners import Trees
@@ -170,7 +171,7 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
         progress(remark)
 
     spec, halves, learner, remarks = model.spec, model.halves, model.learner, list[str]()
-    progress(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
+    progress(Detail(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)"))
     phase(CONVERTING)
     with quiet():
         slow = None if spec.plan else exporting.unplanned_because(learner, spec)
@@ -180,7 +181,7 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
         report(f"{IN_LITERT}: {slow}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
-    progress("checking the program against Keras")
+    progress(Detail("checking the program against Keras"))
     phase(CHECKING)
     spec, frozen = _frozen(model.model, _checked(program, model, report), report)
     files = {

@@ -1,7 +1,7 @@
 """The learner of boosted trees. A round's sums are those of the labels, the counts on the grid if it has any, and then the plan's."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
@@ -105,6 +105,21 @@ class TreesLearner(StandaloneLearner):
         from edgetrain.federated.learners.trees.export import export_forest  # here, because CloseRound has no LiteRT
 
         return export_forest(self.read_forest(model), self.features, self._inputs, self.objective)
+
+    def imitate_export(self, model: Model) -> Callable[[Float32], Float32]:
+        """Return a function like `infer` that rounds as `model.tflite` does: it adds the leaves in float32, and the bias last."""
+        forest = self.read_forest(model)
+        kernels = self.kernels(forest, self._is_category)
+
+        def infer(x: Float32) -> Float32:
+            values = encode_features(self.features, x * (np.abs(x) >= quantiles.SMALLEST))  # LiteRT has no subnormals
+            scores = np.zeros((len(x), len(forest.bias)), np.float32)
+            for leaves in kernels.walk(forest.roots, values, np.zeros(scores.shape)):
+                scores += forest.value.take(leaves, 0)
+            scores += forest.bias
+            return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
+
+        return infer
 
     def compute_sums(self, model: Model, batch: Batch, step: Step) -> BatchSums:
         """See `Learner`. Examples with the weight 0 count nowhere."""

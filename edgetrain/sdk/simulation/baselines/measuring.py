@@ -19,6 +19,7 @@ from edgetrain.sdk.simulation.baselines.advice import FORMAT_COMMAND, advise_tre
 from edgetrain.sdk.simulation.baselines.rows import Rows
 from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.sdk.simulation.clients import PROGRAMS
+from edgetrain.sdk.simulation.joined_sums import has_all_clients
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.reports.baselines import conclude
 from edgetrain.server.rounds.shared import RoundStores
@@ -47,6 +48,26 @@ class FinishedRun:
     rounds: int
     options: Mapping[str, Any]
     has_owners: bool
+    #: Whether the user has asked for the baselines, and whether any round has refused a client.
+    is_asked: bool = False
+    has_refusals: bool = False
+
+    @property
+    def is_pooled(self) -> bool:
+        """Return whether its model is that of the joined examples. A learner's is exactly so.
+
+        The task's `fedsgd` adds up gradients, so it differs only by rounding and by its soft bound on them.
+        """
+        record, defaults = self.facts.record, self.facts.spec.run_defaults
+        if self.has_refusals or record.is_protected or not has_all_clients(record):
+            return False
+        if record.learner is not None:
+            return True
+        if self.is_asked or defaults is None or defaults.fedsgd is None or self.facts.spec.statistics:
+            return False
+        given = {name for name, value in self.options.items() if value is not None}
+        is_local = self.facts.spec.class_weight == "balanced"  # each client counts its own classes
+        return record.client.full_batch and given <= {"seed", "rounds", "run_id"} and not is_local
 
     @property
     def is_cheap(self) -> bool:
@@ -93,7 +114,15 @@ def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
             reporter.counting("baselines") as count,
         ):
             side = SideRuns(run.stores, record, PROGRAMS.get(run.stores, record.task, record.program_id))
-            rows = Rows(side, run.weights, run.own, run.rounds, has_owners=run.has_owners)
+            rows = Rows(
+                side,
+                run.weights,
+                run.own,
+                run.rounds,
+                has_owners=run.has_owners,
+                is_pooled=run.is_pooled,
+                is_thorough=run.is_asked,
+            )
             is_personal = rows.is_personal
             steps = rows.measure_federated, rows.measure_pooled, rows.measure_alone, rows.measure_new_client
             for done, (name, measure) in enumerate(zip(found, steps, strict=True), 1):

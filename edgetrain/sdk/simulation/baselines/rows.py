@@ -1,6 +1,7 @@
 """Compute each baseline: choose its clients and examples, train its models, and measure them next to the run's."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import cached_property
 from math import ceil, inf
 from typing import Final
@@ -8,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, metric_of
+from edgetrain.contracts import ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import main_metric
@@ -20,7 +21,7 @@ from edgetrain.federated.sampling import select_uniform_sample
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_on, tally_of
-from edgetrain.models.runtime.own_data import after_round, as_array
+from edgetrain.models.runtime.own_data import after_round
 from edgetrain.models.runtime.programs import Program
 from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.sdk.simulation.baselines.differences import (
@@ -32,6 +33,7 @@ from edgetrain.sdk.simulation.baselines.differences import (
 )
 from edgetrain.sdk.simulation.baselines.recipes import choose_alone, list_pooled
 from edgetrain.sdk.simulation.baselines.training import Recipe, SideRuns
+from edgetrain.sdk.simulation.joined_sums import join_examples
 from edgetrain.server.rounds.best_round import TEST_HALF
 from edgetrain.server.rounds.evaluate_model import Examples, adapt_norm_statistics, select_rows
 
@@ -39,6 +41,8 @@ from edgetrain.server.rounds.evaluate_model import Examples, adapt_norm_statisti
 MAX_ALONE_TABLES: Final = 50
 MAX_ALONE: Final = 10
 MAX_TESTED: Final = 500
+#: By default, networks for tables train alone at as many clients as have about this many test examples.
+ALONE_TEST_EXAMPLES: Final = 300
 #: A third to a fifth of the clients is left out at a time, until this many have been new, or all.
 MIN_NEW: Final = 12
 MIN_FOLDS, MAX_FOLDS = 3, 5
@@ -53,9 +57,24 @@ ONE_CLIENT: Final = "there is only one client"
 
 
 class Rows:
-    """The baselines of a run whose published `weights` are those after `rounds` rounds. Without `has_owners`, clients are artificial."""
+    """The baselines of a run whose published `weights` are those after `rounds` rounds. Without `has_owners`, clients are artificial.
 
-    def __init__(self, side: SideRuns, weights: Tensors, own: PersonalModels, rounds: int, *, has_owners: bool) -> None:
+    If the run `is_pooled`, the division of the examples among clients does not matter. With `is_thorough`, more networks train alone.
+    """
+
+    def __init__(
+        self,
+        side: SideRuns,
+        weights: Tensors,
+        own: PersonalModels,
+        rounds: int,
+        *,
+        has_owners: bool,
+        is_pooled: bool,
+        is_thorough: bool,
+    ) -> None:
+        self._is_pooled = is_pooled
+        self._is_thorough = is_thorough
         self._side, self._weights, self._own, self._rounds, self._has_owners = side, weights, own, rounds, has_owners
         self._run, self._spec, self._index = side.run, side.spec, side.index
         self._members = {member.client: member for member in side.index.clients}
@@ -86,8 +105,12 @@ class Rows:
             return Baseline(reason=ONE_CLIENT)
         if self._spec.reads_own_data:
             return Baseline(reason="the trainer reads its own data, which Edgetrain cannot join")
-        examples = _join([self._side.read(member) for member in self._index.clients])
-        model = self._side.train(self._choose_pooled(examples), "pooled", examples)
+        model = self._weights
+        if not (self._is_pooled and self._spec.learner):
+            examples = join_examples([self._side.read(member) for member in self._index.clients])
+            recipe = self._choose_pooled(examples)
+            if not (self._is_pooled and recipe.client == self._run.client):
+                model = self._side.train(recipe, "pooled", examples)
         if self._is_by_client:
             return self._compare_on_clients(model)
         return self._compare_on_test_set(self._side.program, model)
@@ -112,7 +135,9 @@ class Rows:
         members, spec, seed = self._index.clients, self._spec, self._run.input.seed
         share = MAX_TREE_NUMBERS / (sum(one.num_examples for one in members) * (spec.x.size + len(spec.labels)))
         rng, first = np.random.default_rng(seed), program.learner.make_initial_model()
-        x, y = _join([select_rows(self._side.read(one), rng.random(one.num_examples) < share) for one in members])
+        x, y = join_examples(
+            [select_rows(self._side.read(one), rng.random(one.num_examples) < share) for one in members]
+        )
         model = train_alone(program, first, x, y, spec.client, program.learner.rounds, seed=seed, client="pooled")[0]
         return self._compare_on_test_set(program, model)
 
@@ -131,10 +156,11 @@ class Rows:
         return self._compare(found).model_copy(update=count_gains(self._spec, [*found.values()]))
 
     def _count_clients_alone(self) -> int:
-        """Return the size of the sample. A learner's small clients are cheap, and more of them are needed for a conclusion."""
-        if self._spec.learner is None:
+        """Return the size of the sample. Small clients are cheap, and more of them are needed for a conclusion."""
+        if self._spec.learner is None and (self._is_thorough or not self._spec.has_table_defaults):
             return MAX_ALONE_TABLES if self._spec.has_table_defaults else MAX_ALONE
-        needed = 2 * MIN_EXAMPLES * len(self._tests) // sum(test.num_examples for test in self._tests)
+        wanted = 2 * MIN_EXAMPLES if self._spec.learner else ALONE_TEST_EXAMPLES
+        needed = wanted * len(self._tests) // sum(test.num_examples for test in self._tests)
         return min(max(MAX_ALONE, needed), MAX_ALONE_TABLES)
 
     def measure_new_client(self) -> Baseline:
@@ -149,7 +175,11 @@ class Rows:
         for fold in np.array_split(order, min(len(order), MAX_FOLDS, max(MIN_FOLDS, len(order) // MIN_NEW))):
             new = {self._tests[at].client: self._tests[at] for at in fold[:MAX_TESTED]}
             others = ((name, self._side.read(member)) for name, member in self._members.items() if name not in new)
-            model = self._side.federate(recipe, others)
+            if self._is_pooled:
+                joined = join_examples([examples for _, examples in others])
+                model = self._side.train(replace(recipe, is_local=self._spec.learner is not None), "pooled", joined)
+            else:
+                model = self._side.federate(recipe, others)
             for name, test in new.items():
                 found[name] = self._tally_client(self._adapt(model, self._side.read(test)), test, 1)
             if kept := [test for test in self._tests if test.client not in new]:
@@ -242,12 +272,3 @@ class Rows:
             else (select_rows(examples, groups == one) for one in np.unique(groups))
         )
         return [(measure(program, model, part), measure(self._side.program, of_run, part)) for part in parts]
-
-
-def _join(parts: Sequence[Examples]) -> Examples:
-    """Return the examples as one set. If only some clients weight theirs, the others get the weight 1."""
-    shape = next((y[SAMPLE_WEIGHT].shape[1:] for _, y in parts if SAMPLE_WEIGHT in y), None)
-    labels = [y if shape is None else {SAMPLE_WEIGHT: np.ones((len(x), *shape), np.float32), **y} for x, y in parts]
-    return np.concatenate([as_array(x) for x, _ in parts]), {
-        name: np.concatenate([y[name] for y in labels]) for name in labels[0]
-    }

@@ -26,13 +26,13 @@ from edgetrain.models.runtime.own_data import OwnData, as_array
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.task_data import store_part
-from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, SharedStores, folder_stores, join_batches
+from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, HoldingCache, SharedStores, folder_stores, join_batches
 from edgetrain.sdk.simulation.tidying import TidyFolder
 from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples
 from edgetrain.server.rounds.run_loop import train_round
 from edgetrain.server.rounds.shared import RoundStores, read_run_index
 from edgetrain.server.rounds.start_run import locate_first_weights
-from edgetrain.server.rounds.train_client import ProgramCache, read_client_examples, train_client
+from edgetrain.server.rounds.train_client import read_client_examples, train_client
 from edgetrain.server.state.memory_state_table import MemoryStateTable
 from edgetrain.storage.base import write_record
 
@@ -78,7 +78,7 @@ class SideRuns:
 
     def federate(self, recipe: Recipe, clients: Iterable[tuple[str, Examples]]) -> Tensors:
         """Return the global model of these clients, which the steps of a run compute in a temporary folder."""
-        run_id, programs = self.run.run_id, ProgramCache(lambda *_: self.program)
+        run_id, programs = self.run.run_id, HoldingCache(lambda *_: self.program)
         with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
             runs = TidyFolder(Path(folder, "runs"))
             stores = folder_stores(Path(folder), MemoryStateTable(), is_private=True)
@@ -108,7 +108,7 @@ class SideRuns:
         sizes = [member.num_examples for member in members]
         fitted = {
             "clients_per_round": min(recipe.input.clients_per_round, len(members)),
-            "max_examples": max(recipe.input.max_examples, *sizes),
+            "max_examples": max(recipe.input.max_examples, 1 << (max(sizes) - 1).bit_length()),
             "secure_aggregation": False,
             **dict.fromkeys(("cohort", "min_clients")),
         }

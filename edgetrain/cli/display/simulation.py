@@ -1,0 +1,54 @@
+"""Shows a simulation's notes, some of its rounds, and on a terminal how far it is."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from edgetrain.cli import console
+from edgetrain.cli.display.following import line_of, shows_round
+from edgetrain.common.phases import Display, on_standard_error
+from edgetrain.common.reporter import Counter
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.runs.documents import RoundDocument
+
+
+class SimulationProgress:
+    """A `Reporter`. Its `first` note waits until the simulation says anything, so that a refusal of the options stands alone."""
+
+    def __init__(self, first: str | None) -> None:
+        self._first = first
+        self._display = Display(console.note, "")
+        self._total: int | None = None
+
+    @on_standard_error
+    def note(self, text: str) -> None:
+        """See `Reporter`."""
+        self._note_first()
+        self._display.note(text)
+
+    @contextmanager
+    def counting(self, title: str) -> Iterator[Counter]:
+        """See `Reporter`."""
+
+        def count(done: int, total: int) -> None:
+            self._total = total
+            if self._display.is_live:
+                self._display.show("Simulating", f"{done} of {total} {title}")
+
+        self._note_first()
+        try:
+            yield count
+        finally:
+            self._display.clear()
+
+    def show_round(self, round_: "RoundDocument") -> None:
+        """Print a round that has just been counted, unless it is one of many."""
+        if shows_round(round_.round, self._total):
+            self._display.clear()
+            console.result(line_of(round_, self._total))
+
+    def _note_first(self) -> None:
+        if self._first is not None:
+            console.note(self._first)
+            self._first = None

@@ -1,0 +1,54 @@
+"""Keep a command's output on one screen."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from edgetrain.common.text.printable import shortened
+
+#: The most lines of one list of notes, and the most rounds that all get a line.
+MAX_NOTES: Final = 5
+MAX_ROUNDS: Final = 10
+#: A longer run shows its first round and so many others.
+SAMPLED_ROUNDS: Final = 5
+
+
+class Detail(str):
+    """A note that is shown only with `--verbose`, and to a program's own `say` or reporter."""
+
+    __slots__ = ()
+
+
+def condense(notes: Iterable[str], prefix: str = "") -> list[str]:
+    """Return each note once. Of too many, those that begin alike share a line, and then the last ones do.
+
+    A line that had to be cut is followed by its notes as details.
+    """
+    groups = [[note] for note in dict.fromkeys(notes)]
+    if len(groups) > MAX_NOTES:
+        by_beginning: dict[tuple[str, ...], list[str]] = {}
+        for (note,) in groups:
+            by_beginning.setdefault(tuple(note.split()[:2]), []).append(note)
+        groups = [*by_beginning.values()]
+    lines = [*map(_summarise, groups)]
+    if len(lines) > MAX_NOTES:
+        lines[MAX_NOTES - 1 :] = [_join(lines[MAX_NOTES - 1 :])]
+    details = [Detail(prefix + note) for group in groups for note in group[MAX_NOTES:]]
+    return [*(prefix + line for line in lines), *details]
+
+
+def _summarise(notes: list[str]) -> str:
+    shown = [*map(shortened, notes[:MAX_NOTES])]
+    if more := len(notes) - len(shown):
+        shown.append(f"--verbose lists {more:,} more.")
+    return _join(shown)
+
+
+def _join(sentences: list[str]) -> str:
+    return " ".join([*(f"{one.removesuffix('.')}." for one in sentences[:-1]), sentences[-1]])
+
+
+def is_round_shown(number: int, rounds: int | None) -> bool:
+    """Return whether a round gets a line without `--verbose`."""
+    if rounds is None or rounds <= MAX_ROUNDS:
+        return number <= MAX_ROUNDS
+    return number in (1, rounds) or number % -(-rounds // SAMPLED_ROUNDS) == 0

@@ -1,0 +1,146 @@
+"""Compute a learner's round from the clients' joined examples. Its sums are exact, so their total is that of the single updates."""
+
+import math
+import time
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.common.array_types import Int64
+from edgetrain.common.cores import usable_cores
+from edgetrain.common.memory import usable_memory
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, Cohort, Receipt, RunRecord, SealedRound, Tile, TileResult
+from edgetrain.federated.learners.base import BatchSums, Step
+from edgetrain.federated.sums.integers import find_largest_magnitude
+from edgetrain.models.runtime.learners import CachingLearner, sum_examples
+from edgetrain.models.runtime.own_data import as_array
+from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.server.rounds.evaluate_model import Examples, select_rows
+from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.train_client import ProgramCache, read_client_examples
+from edgetrain.storage.base import read_record, write_record
+
+#: Small clients are joined, and large ones divided, into groups of about this many inputs. Threads share the groups.
+GROUP_INPUTS: Final = 2**21
+
+
+def can_join(run: RunRecord, program: TrainingProgram, examples: int) -> bool:
+    """Return whether each round of a run is the plain sum over all its examples, and these fit into memory."""
+    fits = 4 * examples * program.spec.x.size <= usable_memory() // 3
+    return run.learner is not None and run.masks is None and has_all_clients(run) and fits
+
+
+def has_all_clients(run: RunRecord) -> bool:
+    """Return whether all clients take part in each round."""
+    return run.input.cohorts is None and run.input.clients_per_round == run.clients
+
+
+def join_examples(parts: Sequence[Examples]) -> Examples:
+    """Return the examples as one set. If only some clients weight theirs, the others get the weight 1."""
+    if len(parts) == 1:
+        return parts[0]
+    shape = next((y[SAMPLE_WEIGHT].shape[1:] for _, y in parts if SAMPLE_WEIGHT in y), None)
+    labels = [y if shape is None else {SAMPLE_WEIGHT: np.ones((len(x), *shape), np.float32), **y} for x, y in parts]
+    x = np.concatenate([as_array(x) for x, _ in parts])
+    return x, {name: np.concatenate([y[name] for y in labels]) for name in labels[0]}
+
+
+class JoinedSums:
+    """Does the work of TrainClient, SealRound and AggregateTile for a run that `can_join`. Those steps then find their records."""
+
+    def __init__(self, stores: RoundStores, programs: ProgramCache, program: TrainingProgram, run: RunRecord) -> None:
+        self._stores = stores
+        self._programs = programs
+        self._program = program
+        self._run = run
+        self._held = CachingLearner(program.spec)
+        self._groups: list[Examples] = []
+
+    def train(self, number: int) -> None:
+        """Write a round's total, its seal and its only tile. Nothing is written if it raises as `sum_examples` does."""
+        cohort = read_record(self._stores.runs, keys.cohort(self._run.run_id, number), Cohort)
+        model = self._programs.model(self._stores, cohort.base)
+        step = Step(number, self._run.input.seed)
+
+        def compute(numbered: tuple[int, Examples]) -> tuple[BatchSums, int, float]:
+            at, (x, y) = numbered
+            began = time.perf_counter()
+            found = sum_examples(self._program, model, as_array(x), y, step, data_id=str(at), held=self._held)
+            assert found is not None, "there is no deadline"  # noqa: S101
+            return found, len(x), time.perf_counter() - began
+
+        if self._program.spec.is_standalone and not self._groups:  # only these have many rounds
+            self._groups = [*self._read_groups(cohort.clients)]
+        total = np.zeros(self._held.learner.sums, "<i8")
+        loss = seconds = 0.0
+        with ThreadPoolExecutor(usable_cores()) as pool:
+            groups = enumerate(self._groups or self._read_groups(cohort.clients))
+            results = pool.map(compute, groups) if len(self._groups) > 1 else map(compute, groups)
+            for found, examples, taken in results:
+                total += found.sums
+                loss += math.nan if found.loss is None else found.loss * examples
+                seconds += taken
+        self._record(cohort, total, loss, seconds)
+
+    def _read_groups(self, members: Sequence[ClientData]) -> Iterator[Examples]:
+        spec = self._program.spec
+        size = max(GROUP_INPUTS // spec.x.size, 1)
+        waiting: list[Examples] = []
+        rows = 0
+        for member in members:
+            examples = read_client_examples(self._stores, self._program, member)
+            if spec.features is not None:  # they are cached for each client's examples
+                yield examples
+            elif member.num_examples > size // 2:
+                step = size if spec.is_standalone else member.num_examples
+                yield from (select_rows(examples, slice(at, at + step)) for at in range(0, member.num_examples, step))
+            else:
+                waiting.append(examples)
+                if (rows := rows + member.num_examples) >= size:
+                    yield join_examples(waiting)
+                    waiting.clear()
+                    rows = 0
+        if waiting:
+            yield join_examples(waiting)
+
+    def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
+        """Store the total, and a receipt for each client that names it. A client's time and bytes follow from its share of the examples."""
+        runs, run_id = self._stores.runs, cohort.run_id
+        stored = runs.put_once(keys.partial_sum(run_id, cohort.round, 0), total.tobytes()).stored
+        examples = sum(member.num_examples for member in cohort.clients)
+        most_in_int32 = examples * 2**31 / max(find_largest_magnitude(total), 1)
+        receipts = tuple(
+            Receipt(
+                run_id=run_id,
+                round=cohort.round,
+                client=member.client,
+                key=stored.key,
+                version_id=stored.version_id,
+                sha256=stored.sha256,
+                size=stored.size // 2 if member.num_examples < most_in_int32 else stored.size,
+                num_examples=member.num_examples,
+                loss=loss / examples if math.isfinite(loss) else None,
+                seconds=round(seconds * member.num_examples / examples, 6),
+            )
+            for member in cohort.clients
+        )
+        tile = Tile(index=0, start=0, stop=len(receipts))
+        sealed = SealedRound(
+            run_id=run_id, round=cohort.round, accepted=receipts, refused=(), tiles=(tile,), sealed_at=time.time()
+        )
+        write_record(runs, keys.sealed_round(run_id, cohort.round), sealed)
+        result = TileResult(
+            tile=tile,
+            key=stored.key,
+            version_id=stored.version_id,
+            sha256=stored.sha256,
+            size=stored.size,
+            examples=examples,
+            weight=examples,
+            accepted=tuple(member.client for member in cohort.clients),
+            refused=(),
+        )
+        write_record(runs, keys.tile_result(run_id, cohort.round, 0), result)
