@@ -16,7 +16,12 @@ UV := $(BIN)/python -m edgetrain.deployment.uv
 COMPILED := $(if $(PYTHONDONTWRITEBYTECODE),--compile-bytecode)
 NODE := $(BIN)/python -m edgetrain.common.application.node
 WEB := $(NODE) -C web npm --silent
+LOCK_OF = awk '/^[^ ]/ { wanted = /^$(1)==/ } wanted' requirements/dev.lock
+INSTALL_EDITABLE := $(UV) pip install --python $(BIN)/python --quiet --no-deps --no-build-isolation --editable .
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
+ifeq ($(filter-out demo install,$(MAKECMDGOALS)),)
+MAKEFLAGS += --jobs=2
+endif
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
@@ -28,27 +33,38 @@ help: ## list the targets
 .PHONY: install
 install: $(INSTALLED) ## install all locked packages (the other targets do this automatically)
 
-.venv/.locked: requirements/dev.lock
+# The installer and the compiler come first, so that the engine can be compiled while the other packages arrive.
+.venv/.tools: requirements/dev.lock
 	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "edgetrain: $(PYTHON) is $$($(PYTHON) --version 2>/dev/null || echo missing): expected Python 3.11, 3.12 or 3.13 (make PYTHON=python3.12 ...)" >&2; exit 1; }
 	@# The import refuses a system that is not supported.
 	@$(PYTHON) -c 'import edgetrain'
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "edgetrain: $(PYTHON) cannot make virtual environments: apt-get install python3-venv"; exit 1; }
 	@echo "edgetrain: installing into .venv (TensorFlow among it: a minute the first time)"
 	test -x $(BIN)/python || $(PYTHON) -m venv .venv
-	@# pip installs the locked uv, and uv the rest, in a tenth of pip's time.
-	awk '/^[^ ]/ { uv = /^uv==/ } uv' requirements/dev.lock | $(BIN)/python -m pip install --quiet --no-deps --require-hashes -r /dev/stdin
+	$(call LOCK_OF,uv) | $(BIN)/python -m pip install --quiet --no-deps --require-hashes -r /dev/stdin
+	$(call LOCK_OF,ziglang) | $(UV) pip install --python $(BIN)/python --quiet --no-deps --require-hashes -r -
+	@touch $@
+
+.venv/.locked: .venv/.tools
 	@# The lock file is complete. If uv resolved the packages again, it could select a newer release without a hash.
-	$(UV) pip install --python $(BIN)/python --no-deps --require-hashes $(COMPILED) -r requirements/dev.lock
+	$(UV) pip install --python $(BIN)/python --quiet --no-deps --require-hashes $(COMPILED) -r requirements/dev.lock
 	@touch $@
 
 .venv/.installed: pyproject.toml .venv/.locked
-	$(UV) pip install --python $(BIN)/python --quiet --no-deps --no-build-isolation --editable .
+	$(INSTALL_EDITABLE)
+	@touch .venv/.product $@
+
+# Edgetrain without the tools that develop it.
+.venv/.product: pyproject.toml requirements/product.lock .venv/.tools
+	$(UV) pip install --python $(BIN)/python --quiet --no-deps --require-hashes -r requirements/product.lock
+	$(INSTALL_EDITABLE)
 	@touch $@
 
 # Without it programs run in LiteRT, which is slower.
-.venv/.engine: $(wildcard edgetrain/models/runtime/native/*.py edgetrain/models/runtime/native/source/*) .venv/.installed
-	$(BIN)/python -m edgetrain.models.runtime.native.build --cache build/engines || echo "edgetrain: programs will run under LiteRT"
-	@touch $@
+.venv/.own-engine: ENGINE_OPTIONS := --this-processor
+.venv/.engine .venv/.own-engine: $(wildcard edgetrain/models/runtime/native/*.py edgetrain/models/runtime/native/source/*) .venv/.tools
+	$(BIN)/python -m edgetrain.models.runtime.native.build --cache build/engines $(ENGINE_OPTIONS) || echo "edgetrain: programs will run under LiteRT"
+	@touch .venv/.own-engine $@
 
 node_modules/.installed: package.json package-lock.json .venv/.locked
 	@echo "edgetrain: installing the CDK's command line into node_modules"
@@ -69,8 +85,9 @@ web: $(PACKAGES) $(WEB_NPM) ## build the web app into web/dist, and print the si
 demo demo-see demo-edge demo-central demo-sites: | $(if $(word 2,$(MAKECMDGOALS)),$(INSTALLED))
 
 .PHONY: demo
-demo: $(PACKAGES) ## demonstrate a federation: deploy, train 20 clients for 10 rounds, plot (build/demo)
-	$(BIN)/edgetrain demo --out build/demo
+# It compiles only the modules that it imports, so Python has to keep their bytecode.
+demo: $(if $(word 2,$(MAKECMDGOALS)),$(PACKAGES),.venv/.product .venv/.own-engine) ## demonstrate a federation: deploy, train 20 clients for 10 rounds, plot (build/demo)
+	PYTHONDONTWRITEBYTECODE= $(BIN)/edgetrain demo --out build/demo
 
 .PHONY: demo-see
 demo-see: $(PACKAGES) $(WEB_NPM) ## demonstrate detection: deploy, sign in, detect, take screenshots (build/demo-see)

@@ -38,6 +38,8 @@ def main() -> int:
     for lock, more in locks.items():
         # The versions of the environment that the tests run in.
         compile_lock(lock, "--constraint", str(DEV_LOCK), str(lock.with_suffix(".in")), *more)
+    product = HERE / "product.lock"
+    compile_lock(product, "--constraint", str(DEV_LOCK), "pyproject.toml", str(product.with_suffix(".in")))
     wheels = {architecture: aws_wheels(architecture) for architecture in ARCHITECTURES}
     (HERE / "layer-wheels.json").write_text(json.dumps(wheels, indent=2) + "\n")
     run([sys.executable, "-m", "edgetrain.common.application.node", "npm", "install", "--package-lock-only"])

@@ -40,10 +40,8 @@ class ImportDocument(Document):
     def describe_sizes(self) -> str:
         """Return the numbers of examples and clients in words."""
         sizes = self.examples_per_client.values()
-        words = (
-            f"{self.examples:,} examples of task {self.task} for {self.clients} clients "
-            f"({min(sizes)} to {max(sizes)} each), {self.test_examples:,} in the test set"
-        )
+        clients = f"{self.clients:,} clients ({min(sizes):,} to {max(sizes):,} each)" if len(sizes) > 1 else "1 client"
+        words = f"{self.examples:,} examples of task {self.task} for {clients}, {self.test_examples:,} in the test set"
         return f"{words}, {self.validation_examples:,} for validation" if self.validation_examples else words
 
 

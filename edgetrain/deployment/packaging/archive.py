@@ -15,8 +15,8 @@ EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 READABLE: Final = 0o100644 << 16
 
 
-def write_zip(entries: Mapping[str, bytes], destination: Path) -> None:
-    """Write `entries` (path in the archive -> content) to `destination`.
+def write_zip(entries: Mapping[str, bytes], destination: Path, level: int | None = None) -> None:
+    """Write `entries` (path in the archive -> content) to `destination`, with this `level` of compression.
 
     The file is written atomically. Of two concurrent writers the later one wins, with the same bytes.
     """
@@ -26,7 +26,7 @@ def write_zip(entries: Mapping[str, bytes], destination: Path) -> None:
             info = zipfile.ZipInfo(path, EPOCH)
             info.external_attr = READABLE
             info.compress_type = zipfile.ZIP_DEFLATED
-            archive.writestr(info, entries[path])
+            archive.writestr(info, entries[path], compresslevel=level)
     destination.parent.mkdir(parents=True, exist_ok=True)
     replace_file(destination, body.getvalue())
 

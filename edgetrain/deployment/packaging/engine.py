@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain.common.application.sources import ENGINES
 from edgetrain.deployment.targets import Target
-from edgetrain.models.runtime.native.build import BuildFailed, built
+from edgetrain.models.runtime.native.build import BuildFailed, built, has_all_levels
 from edgetrain.models.runtime.native.library import FOLDER, SYSTEMS, file_name
 
 #: In an application's folder. The installation and the wheel use it, too, so each engine is compiled once.
@@ -20,7 +20,7 @@ def engine_library(target: Target, application: Path) -> Path | None:
     """
     system = SYSTEMS[sys.platform] if target.name == "host" else "linux"
     installed = FOLDER / file_name(system, target.architecture)
-    if installed.is_file():
+    if installed.is_file() and (target.name == "host" or has_all_levels(installed, system, target.architecture)):
         return installed
     try:
         return built(system, target.architecture, application / CACHE)

@@ -11,6 +11,7 @@ import sys
 import sysconfig
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -18,6 +19,7 @@ from typing import Final
 
 from edgetrain.common.application import artifacts
 from edgetrain.common.application.sources import read_files
+from edgetrain.common.cores import usable_cores
 from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler, with_bytecode
 from edgetrain.deployment.packaging.engine import read_engine
@@ -109,8 +111,10 @@ def build_layers(target: Target, application: Path, cache: Path | None = None) -
     cache = cache or application / CACHE
     if find_compiler(target.python) is None:
         sys.stderr.write(f"edgetrain: {': '.join(missing_compiler(target.python))}\n")
-    wheels = {layer: _wheel_layer(layer, application, target, cache) for layer in WHEEL_LAYERS}
-    return LayerArchives(**wheels, code=_code_layer(application, target, cache))
+    with ThreadPoolExecutor(usable_cores() + 1) as pool:
+        code = pool.submit(_code_layer, application, target, cache)
+        wheels = pool.map(lambda layer: _wheel_layer(layer, application, target, cache), WHEEL_LAYERS)
+        return LayerArchives(**dict(zip(WHEEL_LAYERS, wheels, strict=True)), code=code.result())
 
 
 def lock_file(application: Path, layer: str) -> Path:
@@ -156,7 +160,7 @@ def _wheel_layer(layer: str, application: Path, target: Target, cache: Path) -> 
         files = _files(folder)
         kept = kept_files(layer, files)
         entries = {SITE + name: path.read_bytes() for name, path in files.items() if name in kept}
-    write_zip(with_bytecode(entries, find_compiler(target.python)), archive)
+    _write_layer(entries, target, archive)
     return archive
 
 
@@ -165,8 +169,13 @@ def _code_layer(application: Path, target: Target, cache: Path) -> Path:
     entries = {SITE + name: body for name, body in files.items()}
     archive = cache / f"code-{_key(digest(entries).encode(), target)}.zip"
     if not archive.exists():
-        write_zip(with_bytecode(entries, find_compiler(target.python)), archive)
+        _write_layer(entries, target, archive)
     return archive
+
+
+def _write_layer(entries: Mapping[str, bytes], target: Target, archive: Path) -> None:
+    """Write a layer with its bytecode. One that stays on this machine gets the quickest compression."""
+    write_zip(with_bytecode(entries, find_compiler(target.python)), archive, 1 if target.name == "host" else None)
 
 
 def _files(folder: Path) -> Mapping[str, Path]:

@@ -21,6 +21,7 @@ from edgetrain.common.text.numbers import Cell
 from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.blocks import Block, encode_cells, split_text
 from edgetrain.inputs.tables.blocks import Row as Row
+from edgetrain.inputs.tables.parsed_files import recall
 
 if TYPE_CHECKING:
     from _csv import Reader
@@ -105,8 +106,7 @@ def read_sheets(
         return _workbook(path)
     if beginning == PARQUET:
         return [Sheet(path.name, lambda: _parquet_rows(path), pieces=partial(_read_parquet_pieces, path))]
-    with _open_bytes(path, body) as opened:
-        found = find_encoding(opened, str(path), encoding, known)
+    found = _find_encoding(path, body, encoding, known)
     text = _Text(path, body, found, max_columns)
     if max_columns is not None:
         with text.open() as lines:
@@ -128,6 +128,17 @@ def read_sheets(
         )
         for one in separators
     ]
+
+
+def _find_encoding(path: Path, body: bytes | None, encoding: str | None, known: Collection[str]) -> TextEncoding:
+    def find() -> TextEncoding:
+        with _open_bytes(path, body) as opened:
+            return find_encoding(opened, str(path), encoding, known)
+
+    if body is not None:
+        return find()
+    telling = frozenset(word for word in known if not word.isascii())
+    return recall(path, (encoding, telling), lambda _: find())
 
 
 def _open_bytes(path: Path, body: bytes | None) -> BinaryIO:

@@ -26,6 +26,7 @@ HERE: Final = Path(__file__).parent
 SOURCE: Final = HERE / "source"
 #: Chooses between the builds for x86, so it is compiled once, for any processor.
 PROCESSOR: Final = SOURCE / "processor.c"
+CPU_INFO: Final = Path("/proc/cpuinfo")
 FLAGS: Final = (
     *("-O3", "-fPIC", "-ffp-contract=fast", "-fno-signed-zeros", "-fno-math-errno", "-fno-strict-aliasing"),
     *("-mprefer-vector-width=512", "-fno-stack-protector", "-fvisibility=hidden"),
@@ -48,8 +49,22 @@ def sources() -> list[Path]:
     return sorted(set(SOURCE.glob("*.c")) - {PROCESSOR})
 
 
-def build(system: str, machine: str, folder: Path = FOLDER) -> Path:
-    """Build the library of a system and a machine into `folder`.
+def find_own_level() -> str | None:
+    """Return the suffix of the only build that this processor runs, on Linux with x86; otherwise None."""
+    flags = {*CPU_INFO.read_text().split()} if CPU_INFO.is_file() else set()
+    if "avx2" not in flags:
+        return None
+    return "v4" if flags >= {"avx512f", "avx512bw", "avx512cd", "avx512dq", "avx512vl"} else "v3"
+
+
+def has_all_levels(library: Path, system: str, machine: str) -> bool:
+    """Return whether a library runs on every processor of its machine, and was not built for only one."""
+    body = library.read_bytes()
+    return all(f"network_format_{level}".encode() in body for level in TARGETS[system, machine][1] if level)
+
+
+def build(system: str, machine: str, folder: Path = FOLDER, level: str | None = None) -> Path:
+    """Build the library of a system and a machine into `folder`, for all its processor levels or for one.
 
     Raises:
         BuildFailed: `ziglang` is not installed, or it could not compile.
@@ -57,6 +72,8 @@ def build(system: str, machine: str, folder: Path = FOLDER) -> Path:
     if find_spec("ziglang") is None:
         raise BuildFailed("the engine is compiled by ziglang: pip install ziglang")
     target, processors = TARGETS[system, machine]
+    if level in processors:
+        processors = {level: processors[level]}
     folder.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder, prefix=".build-") as scratch:
         there = Path(scratch)
@@ -137,13 +154,18 @@ def main(arguments: Sequence[str] | None = None) -> int:
     )
     parser.add_argument("--all", action="store_true", help="for every system and machine that there is one for")
     parser.add_argument("--cache", type=Path, metavar="DIR", help="keep libraries here, and reuse them")
+    parser.add_argument("--this-processor", action="store_true", help="leave out the builds for other processors")
     options, own = parser.parse_args(arguments), library_file()
     targets = list(TARGETS) if options.all else [t for t in TARGETS if own and file_name(*t) == own.name]
     if not targets:
         sys.stderr.write("edgetrain: there is no engine in C for this machine: programs run in LiteRT\n")
     for system, machine in targets:
         try:
-            sys.stdout.write(f"{os.path.relpath(install(system, machine, options.cache))}\n")
+            if options.this_processor and (level := find_own_level()) is not None:
+                library = build(system, machine, level=level)
+            else:
+                library = install(system, machine, options.cache)
+            sys.stdout.write(f"{os.path.relpath(library)}\n")
         except BuildFailed as error:
             sys.stderr.write(f"edgetrain: {error}\n")
             return 1
