@@ -19,7 +19,6 @@ from typing import Final
 
 from edgetrain.common.application import artifacts
 from edgetrain.common.application.sources import read_files
-from edgetrain.common.cores import usable_cores
 from edgetrain.deployment.packaging.archive import digest, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler, with_bytecode
 from edgetrain.deployment.packaging.engine import read_engine
@@ -111,7 +110,7 @@ def build_layers(target: Target, application: Path, cache: Path | None = None) -
     cache = cache or application / CACHE
     if find_compiler(target.python) is None:
         sys.stderr.write(f"edgetrain: {': '.join(missing_compiler(target.python))}\n")
-    with ThreadPoolExecutor(usable_cores() + 1) as pool:
+    with ThreadPoolExecutor(len(WHEEL_LAYERS) + 1) as pool:
         code = pool.submit(_code_layer, application, target, cache)
         wheels = pool.map(lambda layer: _wheel_layer(layer, application, target, cache), WHEEL_LAYERS)
         return LayerArchives(**dict(zip(WHEEL_LAYERS, wheels, strict=True)), code=code.result())

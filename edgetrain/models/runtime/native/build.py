@@ -54,7 +54,7 @@ def find_own_level() -> str | None:
     flags = {*CPU_INFO.read_text().split()} if CPU_INFO.is_file() else set()
     if "avx2" not in flags:
         return None
-    return "v4" if flags >= {"avx512f", "avx512bw", "avx512cd", "avx512dq", "avx512vl"} else "v3"
+    return "v4" if flags >= {"avx512f", "avx512bw", "avx512dq", "avx512vl"} else "v3"
 
 
 def has_all_levels(library: Path, system: str, machine: str) -> bool:

@@ -87,9 +87,7 @@ def ask_everything(path, reading):
     answers = [table.names, table.lines.tolist(), sorted(table.notes)]
     rows = np.arange(len(table))
     for part in (table.rows(rows[::-2]), *table.rows(slice(1, None)).split([rows[:-1:2], rows[1:-1:2]])):
-        answers.append(
-            [(cells.tolist(), repr(part.numbers(at).values.tolist())) for at, cells in enumerate(part.columns)]
-        )
+        answers += [(cells.tolist(), repr(part.numbers(at).values.tolist())) for at, cells in enumerate(part.columns)]
     for at, name in enumerate(table.names):
         numbers, survey = table.numbers(at), ColumnSurvey(name)
         different, codes = distinct(table.columns[at])
