@@ -19,7 +19,7 @@ HEAD: Final = """\
 
 Every command and option, as `edgetrain COMMAND --help` shows them. `make generate` writes this page.
 
-`--version` prints the version. `--verbose`, anywhere in the line, adds a traceback to an error.
+`--version` prints the version. `--verbose`, anywhere in the line, shows all details, and an error's traceback.
 How commands end, and what they print with `--json`: [reference](README.md).
 """
 

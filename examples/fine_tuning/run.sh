@@ -3,7 +3,7 @@
 set -ex
 cd "$(dirname "$0")"
 python make_images.py
-edgetrain simulate --task materials --images images
+edgetrain simulate --task materials --images images --save materials-model
 edgetrain up --detach
 edgetrain data import --task materials --images images
 edgetrain federate --task materials --promote

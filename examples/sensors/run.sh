@@ -3,9 +3,9 @@
 set -ex
 cd "$(dirname "$0")"
 python record.py
-edgetrain simulate --task moves --csv logs --label-column activity --window 2.56s --out moves-model
+edgetrain simulate --task moves --csv logs --label-column activity --window 2.56s --save moves-model
 edgetrain predict moves-model day.csv
-edgetrain simulate --task whistles --audio sounds --out whistles-model
+edgetrain simulate --task whistles --audio sounds --save whistles-model
 edgetrain predict whistles-model room.wav
 edgetrain up --detach
 edgetrain data import --task moves --csv logs --label-column activity

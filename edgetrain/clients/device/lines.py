@@ -20,7 +20,7 @@ from edgetrain.common.text.code_pages import decode_known
 from edgetrain.common.text.decoding import encoding_of
 from edgetrain.common.text.json_text import JsonInvalid, parse_json
 from edgetrain.errors import DataFileInvalid, InputInvalid
-from edgetrain.inputs.encoders import EncodedInputs, Recordings
+from edgetrain.inputs.encoders import EncodedInputs, Recordings, TableFile
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.refusals import make_wrong_input_error
 from edgetrain.inputs.tables.reading import Reading
@@ -49,7 +49,7 @@ def parse_instance(
         refusal = classify_unanswered(message, error, predictor.interface, header)
         refusal.number = number
         return refusal
-    if isinstance(inputs, Recordings | EncodedInputs):
+    if isinstance(inputs, Recordings | TableFile | EncodedInputs):
         return Refusal(f"{file}, {unit} {number} has a file in base64: expected the file itself", "wrong_kind")
     if isinstance(inputs, Table):
         return Instances(file, unit, (number,), reading.apply(replace(inputs, unit=unit)))

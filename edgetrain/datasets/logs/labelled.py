@@ -155,10 +155,11 @@ class _Stretch:
         return LabelledWindows(x[is_kept], y[is_kept], np.array(overlaps, np.int64), rows)
 
 
-def estimate_windows(settings: Windows, seconds: Array, is_labelled: Array) -> int:
-    """Return about how many windows a log's labelled rows give at most."""
+def estimate_windows(settings: Windows, seconds: Array, labels: Array, *, are_classes: bool) -> int:
+    """Return about how many windows a log gives at most. A class has to last through a window, and a number need not."""
+    is_labelled = labels[1:] == labels[:-1] if are_classes else True
     steps = np.diff(seconds)
-    counts = is_labelled[1:] & (steps > 0) & (steps <= (settings.max_gap + SLACK) / settings.rate)
+    counts = is_labelled & (steps > 0) & (steps <= (settings.max_gap + SLACK) / settings.rate)
     return int(steps.sum(where=counts) * settings.rate / settings.hop)
 
 

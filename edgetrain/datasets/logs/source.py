@@ -201,7 +201,7 @@ class LogSource(RecordingSource):
                 lack = lack or explain_no_window(log.where, settings, seconds)
                 sides, copies = self._trace_rows(name, log, labels, has_clock=parser.find_clock(log) is not None)
                 earlier_copies = counts[COPIES]
-                expected = estimate_windows(settings, seconds, ~np.isnan(labels).all(1)[rows])
+                expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
                 self._check_size(name, expected + (cut[name] if self.has_owners else total))
                 for x, y, overlaps, spans in self._cut_log(parser, log, seconds, rows, labels):
                     total += len(x)

@@ -47,7 +47,7 @@ def _parse_with_gaps(cells: Array) -> tuple[Content, Array] | None:
     """Return the decimal mark and the values of cells that are all plain numbers or gaps; otherwise None."""
     is_number = view_bytes(cells)[:, 0] > 0
     if (parsed := _parse_numbers(cells[is_number])) is None:
-        is_number = IS_DIGIT[view_bytes(cells)].any(1)
+        is_number = np.asarray(IS_DIGIT[view_bytes(cells)].any(1))
         if not all(map(is_gap, set(cells[~is_number].tolist()))):
             return None
         if (parsed := _parse_numbers(cells[is_number])) is None:

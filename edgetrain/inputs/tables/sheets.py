@@ -145,6 +145,12 @@ def _open_bytes(path: Path, body: bytes | None) -> BinaryIO:
     return path.open("rb") if body is None else io.BytesIO(body)
 
 
+def is_text(path: Path) -> bool:
+    """Return whether a file is neither a workbook nor a Parquet file."""
+    with path.open("rb") as opened:
+        return opened.read(len(PARQUET)) not in (*WORKBOOKS, PARQUET)
+
+
 def split_cells(lines: Iterable[str], separator: str) -> "Reader":
     """Return a reader of the cells in lines of text, which have their line ends."""
     return csv.reader(lines, delimiter=separator, skipinitialspace=True)
@@ -169,7 +175,7 @@ class _Text:
     encoding: TextEncoding
     max_columns: int | None
 
-    def open(self) -> io.TextIOWrapper:
+    def open(self) -> "io.TextIOWrapper[BinaryIO]":
         """Open it. Its lines keep their ends, of any kind."""
         file = _open_bytes(self.path, self.body)
         file.seek(self.encoding.mark)

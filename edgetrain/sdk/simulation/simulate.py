@@ -205,9 +205,9 @@ def simulate(
         if kept is not None:
             stack.enter_context(claim_folder(kept))
         stack.enter_context(limited_to(cores))
+        stack.enter_context(parsing_once())
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
-        building.enter_context(parsing_once())
         building.enter_context(showing_progress(reporter.note))
         chosen, source = stack.enter_context(open_simulation_inputs(given, reporter))
         wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])

@@ -11,6 +11,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.models.runtime.steps import Correction
 from edgetrain.models.runtime.training_program import Outcome
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.rounds.train_client import read_client_examples
 from edgetrain.storage.base import read_verified
 
 SPEC = TaskSpec(
@@ -132,6 +133,9 @@ class ToyPrograms:
     def get(self, stores: RoundStores, task: str, program_id: str) -> Any:
         self.asked.append((task, program_id))
         return self.program
+
+    def read_examples(self, stores: RoundStores, program: Any, member: Any) -> Any:
+        return read_client_examples(stores, program, member)
 
     def model(self, stores: RoundStores, pointer: ModelPointer) -> Any:
         return decode(read_verified(stores.runs, pointer.key, pointer.sha256))

@@ -34,14 +34,13 @@ def test_a_short_build_shows_nothing(clock):
     assert notes == []
 
 
-def test_a_log_gets_each_phase_and_a_line_now_and_then(clock):
+def test_a_log_gets_ever_fewer_lines(clock):
     notes = []
     display = Display(notes.append, "net")
     for clock[0], display.phase in ((6, None), (7, CONVERTING), (26, CONVERTING), (27, CONVERTING), (28, CHECKING)):
         display.tick()
     assert notes == [
         "Building net: 7 s, phase 3 of 5, converting it",
-        "Building net: 27 s, phase 3 of 5, converting it",
         "Building net: 28 s, phase 4 of 5, checking it against Keras",
     ]
 
@@ -114,3 +113,13 @@ def test_a_line_of_progress_does_not_interrupt_the_silence(clock, capfd, monkeyp
         finally:
             sys.setprofile(None)
     assert capfd.readouterr().err == "Building net: 6 s, phase 1 of 5, importing TensorFlow\n"
+
+
+def test_long_reading_shows_its_progress_without_the_time_of_a_build(clock):
+    notes = []
+    with phases.showing_progress(notes.append):
+        with shown(notes.append, "net"):
+            clock[0] += 100
+        for _ in phases.track("Reading a.csv", range(50), 50):
+            clock[0] += 1
+    assert notes == ["Reading a.csv: 5 s, 10 %", "Reading a.csv: 20 s, 40 %"]

@@ -108,7 +108,7 @@ def test_another_window_and_too_many_or_no_windows_are_refused(tmp_path, monkeyp
     with pytest.raises(UsageError, match=r"--window is 2s, and task moves has 1\.6s"):
         open_logs(tmp_path, given={"window": "2s"})
     monkeypatch.setattr(limits, "MAX_WINDOWS_BYTES", 640)
-    with pytest.raises(DataFileInvalid, match="expected at most 10 for a client"):
+    with pytest.raises(DataFileInvalid, match="about 12: expected at most 10 on this machine; use a longer hop"):
         list(open_logs(tmp_path, given={"window": "1600ms"}))
     write_log(tmp_path / "one.csv", ["sit", "walk"] * 50)
     with pytest.raises(DataFileInvalid, match=r"no whole window.*with one label"):
@@ -122,3 +122,29 @@ def test_a_last_line_that_is_cut_off_is_no_row_and_no_class(tmp_path, end):
     (part,) = source = open_logs(tmp_path)
     assert part.y.tolist() == [0, 1]
     assert "Skipped last lines that are cut off: one.csv, line 34" in source.notes
+
+
+@pytest.mark.parametrize("labels", [("sit", "walk"), ("label",)])
+def test_windows_and_sides_do_not_depend_on_pieces_or_on_the_disk(tmp_path, monkeypatch, labels):
+    rng = np.random.default_rng(0)
+    times = rng.choice([0.1, 0.04, 0, -0.15, 3, -9], 900, p=[0.88, 0.07, 0.02, 0.02, 0.005, 0.005]).cumsum()
+    lines = (f"{time:.2f},{at if at % 97 else ''},{['0', '1', ''][at // 130 % 3]}\n" for at, time in enumerate(times))
+    (tmp_path / "one.csv").write_text("time,a,label\n" + "".join(lines))
+
+    def read():
+        source = open_logs(tmp_path, ImportHoldOut(0.2), labels)
+        return [(part.held_out, part.x[:].tolist(), part.y.tolist()) for part in source], sorted(source.notes)
+
+    expected = read()
+    monkeypatch.setattr("edgetrain.inputs.logs.rows.PIECE_CELLS", 23)
+    monkeypatch.setattr("edgetrain.common.spool.MEMORY_BYTES", 0)
+    assert [len(y) > 5 for _, _, y in expected[0]] == [True, True]
+    assert read() == expected
+
+
+def test_logs_are_cut_once_although_their_clients_are_listed_first(tmp_path, monkeypatch):
+    write_log(tmp_path / "one.csv", ["sit"] * 40)
+    source = open_logs(tmp_path)
+    assert source.list_clients() == {"one"}
+    monkeypatch.setattr("edgetrain.datasets.logs.source.cut_labelled", None)
+    assert collect_rows(source, held_out=False) == {*range(40)}

@@ -126,11 +126,11 @@ def test_times_at_the_end_of_all_numbers_or_dates_do_not_overflow():
 
 
 @pytest.mark.parametrize("end", ["24", "24.0,-", "24.0,2.4e"])
-@pytest.mark.parametrize("piece_cells", [None, 68, 100])
-def test_a_last_line_that_is_cut_off_is_left_out_with_a_note(tmp_path, monkeypatch, end, piece_cells):
-    if piece_cells:
+@pytest.mark.parametrize("characters", [None, 1, 300])
+def test_a_last_line_that_is_cut_off_is_left_out_with_a_note(tmp_path, monkeypatch, end, characters):
+    if characters:
         monkeypatch.setattr(encode, "WHOLE_FILE_BYTES", 0)
-        monkeypatch.setattr("edgetrain.inputs.tables.pieces.PIECE_CELLS", piece_cells)
+        monkeypatch.setattr("edgetrain.inputs.tables.sheets.PIECE_CHARACTERS", characters)
     (path := tmp_path / "day.csv").write_text(write_log() + end)
     with path.open("rb") as file:
         batches = [*encode.encode_file(SETTINGS, file, InputOrigin("day.csv"))]

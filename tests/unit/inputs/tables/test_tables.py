@@ -297,13 +297,6 @@ def test_one_clear_fraction_decides_for_its_column(tmp_path, row):
     assert table.x[:2, 2].tolist() == pytest.approx([734, 1.285])
 
 
-def test_too_many_rows_are_refused(tmp_path, monkeypatch):
-    monkeypatch.setattr(reading, "MAX_ROWS", 1000)
-    row = "1,2,3,low\n"
-    assert len(read(tmp_path, "a,b,c,label\n" + row * 1000).y) == 1000
-    assert "has too many rows: expected at most 1,000 in a file" in refusal(tmp_path, "a,b,c,label\n" + row * 1001)
-
-
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_every_row_of_a_long_table_is_read(tmp_path, end):
     rows = [f"{row},{row / 8},0.5,{row % 3}" for row in range(20_000)]

@@ -13,6 +13,7 @@ from edgetrain.contracts import ClientSettings, FrozenWeight, TaskSpec, TensorSp
 from edgetrain.deployment.handlers.state_entry import round_stores
 from edgetrain.errors import InvalidRunInput
 from edgetrain.server.rounds.train_client import ProgramCache
+from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.client_settings import settings_of_run
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.memory import RUNTIME_MB, check_memory, client_mb
@@ -140,3 +141,19 @@ def test_the_function_knows_the_sizes_from_its_environment(monkeypatch: pytest.M
 def test_an_update_that_s3_does_not_take_in_one_request_is_refused():
     with pytest.raises(InvalidRunInput, match=r"has at least 6\.0 GB: expected at most 5\.4, which S3 takes"):
         check(spec_of(1_000_000_000), secure_aggregation=True)
+
+
+def test_a_large_client_raises_max_examples_and_needs_a_function_with_room(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in ("run", "memory"):
+        monkeypatch.setattr(f"edgetrain.server.validation.{module}.count_largest_client", lambda *_: 30_000_000)
+    world = Federation(memory_stores(), ProgramCache())
+    put_data(world.stores, clients=10)
+    put_program(world.stores)
+    small = replace(world, stores=replace(world.stores, memory=FunctionMemory(128, 1024)))
+    with pytest.raises(
+        InvalidRunInput, match=r"30,000,000 examples.*among more clients, or deploy with -c client_memory"
+    ):
+        small.start()
+    world.start()
+    record = read_run_record(world.stores.runs, RUN)
+    assert record.input.max_examples == record.fill_defaults(parse_input({"task": "toy"})).max_examples == 2**25
