@@ -112,7 +112,7 @@ app = Commands(
     context_settings=CONTEXT,
     pretty_exceptions_enable=False,
     rich_markup_mode="markdown",
-    epilog="`edgetrain COMMAND --help` explains a command. Other options: --version, --verbose (all details, and tracebacks), "
+    epilog="`edgetrain COMMAND --help` explains a command. Other options: --version, --verbose (details, tracebacks), "
     "--install-completion, --show-completion.",
 )
 

@@ -8,6 +8,7 @@ import typer
 
 from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import STACK_VARIABLE
+from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
 
 
@@ -109,7 +110,13 @@ ModelArgument = Annotated[
 
 
 def is_model_folder(model: str) -> bool:
-    """Return whether a `ModelArgument` is a folder. A task may have the name of a folder with its data."""
+    """Return whether a `ModelArgument` is a folder. A task may have the name of a folder with its data.
+
+    Raises:
+        UsageError: it is a path, but neither a folder nor a task's file.
+    """
     folder = from_home(model)
+    if "/" in model and ".py" not in model and not folder.exists():
+        raise UsageError(f"{model} does not exist: expected the folder of `simulate --save` or `models download`")
     has_model = any((folder / name).exists() for name in ("model.tflite", "task.json")) or (folder / "models").is_dir()
     return folder.is_dir() and ("/" in model or has_model)

@@ -1,6 +1,6 @@
 """The baselines of a simulation (docs/python.md#what-federating-is-worth). No stored record has these figures."""
 
-from typing import Literal
+from typing import Final, Literal
 
 from pydantic import Field
 
@@ -29,6 +29,9 @@ class Baseline(Document):
     losing: int | None = Field(default=None, description="Clients that do better alone.")
 
 
+INTERRUPTED: Final = Baseline(reason="interrupted")
+
+
 class Advice(Document):
     """A simulation that is worth trying next."""
 
@@ -52,7 +55,13 @@ class Baselines(Document):
     caveats: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return self.conclusion
+        rows = {"pooled": self.pooled, "alone": self.alone, "new_client": self.new_client}
+        lines = [
+            f"{name}: {self.metric} {row.metrics[self.metric]:.5g}, federated {row.federated[self.metric]:.5g}"
+            for name, row in rows.items()
+            if self.metric in row.metrics.keys() & row.federated.keys()
+        ]
+        return "\n".join([*lines, self.conclusion])
 
     def __repr__(self) -> str:
-        return f"<Baselines: {self.conclusion}>"
+        return f"<Baselines: {self}>"

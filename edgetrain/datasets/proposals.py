@@ -14,7 +14,7 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
 from edgetrain.inputs.tables.dates import START
-from edgetrain.inputs.tables.survey import explain_left_out
+from edgetrain.inputs.tables.survey import HAS_NO_NAME, explain_left_out
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
@@ -226,7 +226,9 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     )
     for name, reason in survey.left_out.items():
         explanation = explain_left_out(name, reason) if can_keep else reason
-        reasons.append(f"The column {name} is left out, because {explanation}.")
+        reasons.append(
+            f"The column {name.removeprefix('column ') if reason == HAS_NO_NAME else name} is left out, because {explanation}."
+        )
     return reasons
 
 

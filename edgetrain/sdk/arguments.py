@@ -110,7 +110,7 @@ def open_simulation_inputs(
     given = replace(given, note=reporter.note)
     parts = list(given.data.values()) if isinstance(given.data, Mapping) else [given.data]
     has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
-    if has_paths and not is_model(given.task) and not _is_new(given.task):
+    if has_paths and not is_model(given.task) and not is_new_task(given.task):
         given = replace(given, task=(task := _task(given, None)))
         if task.reads_own_data:
             others = ("clients", "alpha", "label_column", "client_column", "labels", "kind", "class_weight", "learner")
@@ -176,7 +176,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         _refuse(given, ("test_share",), "these data: it is for data in files. Give test=(x, y)")
     if given.test_clients is not None or (isinstance(given.data, DataOptions) and given.data.test_clients is not None):
         _refuse(given, ("test",), "test_clients: expected one of them")
-    if isinstance(given.task, str | os.PathLike) and _has_pairs(given.data) and not _is_new(given.task):
+    if isinstance(given.task, str | os.PathLike) and _has_pairs(given.data) and not is_new_task(given.task):
         given = replace(given, task=_task(given, None))  # so that its file is executed only once
         check_learned(given.task, DataOptions(learn=LEARNED.get(given.kind)))
     if isinstance(given.data, Split | ClientSource):
@@ -268,7 +268,7 @@ def is_model(task: Any) -> bool:
     return callable(task) and not _is_task(task)
 
 
-def _is_new(task: Any) -> bool:
+def is_new_task(task: Any) -> bool:
     """Return whether the argument `task` is the name of a task that is generated from the data."""
     return isinstance(task, str | os.PathLike) and choose_new_task_file(format_task_argument(task)) is not None
 
@@ -355,7 +355,7 @@ def resolve_options(given: Given) -> DataOptions:
     options = given.data if isinstance(given.data, DataOptions) else DataOptions()
     if isinstance(given.data, str | os.PathLike):
         options = DataOptions(files=Path(given.data))
-    options = detect_format(options, lambda: None if _is_new(given.task) else _task(given, None))
+    options = detect_format(options, lambda: None if is_new_task(given.task) else _task(given, None))
     more: dict[str, Any] = {
         "clients": given.clients,
         "alpha": given.alpha,
@@ -405,7 +405,7 @@ def list_frames(given: Given) -> Mapping[str, Any] | None:
         return None
     return (
         {str(name): frame for name, frame in frames.items()}
-        if _is_new(task) or _reads_tables(_task(given, None))
+        if is_new_task(task) or _reads_tables(_task(given, None))
         else None
     )
 
@@ -418,7 +418,7 @@ def _name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | Non
     """Return the name of the column `y`, if these pairs are raw rows for trees."""
     if is_model(given.task) or not isinstance(given.label_column, str | None):
         return None
-    if _is_new(given.task):
+    if is_new_task(given.task):
         return given.label_column or Task.label_column if given.model == Trees.name else None
     if not isinstance((task := _task(given, None)).learner, Trees) or (columns := columns_of(task)) is None:
         return None

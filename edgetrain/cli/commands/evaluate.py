@@ -10,6 +10,7 @@ from edgetrain.cli.display.verdicts import show_evaluation
 from edgetrain.cli.numbers import parse_version
 from edgetrain.cli.option_tables import with_measuring_options
 from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.common.phases import showing_progress
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 
@@ -66,7 +67,8 @@ def evaluate(
 
         if files is None or version or sites or devices or secure_aggregation or device_wait:
             raise UsageError(f"{model} is a folder: expected only labelled files of this machine, as by --data")
-        document = evaluate_folder(model, files)
+        with showing_progress(console.note):
+            document = evaluate_folder(model, files)
     else:
         document = deployment.evaluate(
             model,

@@ -222,7 +222,9 @@ def _tell(document: "TrainingDocument") -> None:
 
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
+    from edgetrain.common.phases import showing_progress
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.inputs.tables.parsed_files import keep_parsed_files
     from edgetrain.models.evaluation.verdicts import verdict_of
     from edgetrain.sdk.documents import TrainDocument
     from edgetrain.sdk.tasks.growth_advice import TaskData
@@ -231,7 +233,11 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     make_importable()
     from training_jobs.local import train_locally
 
-    with open_or_generate_task(task, options, console, model=settings["model"]) as chosen:
+    with (
+        keep_parsed_files(),
+        showing_progress(console.note),
+        open_or_generate_task(task, options, console, model=settings["model"]) as chosen,
+    ):
         name = chosen.name  # `task` may be a file
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         source = data if isinstance(data, ClientSource) else None

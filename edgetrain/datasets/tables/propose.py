@@ -39,7 +39,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     if survey.is_log:
         reasons.append(
             "The rows look like a log, and this task sees each of them alone. To learn from how the values change, give another "
-            "task name and --window, such as --window 2s."
+            "task name and --window, such as --window 2s, or 1h for a row each minute."
         )
     return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
 

@@ -22,7 +22,7 @@ _PARSED: Final = ContextVar[_Parsed | None]("parsed", default=None)
 
 
 @contextmanager
-def parsing_once() -> Iterator[None]:
+def keep_parsed_files() -> Iterator[None]:
     """Make `recall` remember its results until the block ends."""
     token = _PARSED.set(_PARSED.get() or _Parsed())
     try:

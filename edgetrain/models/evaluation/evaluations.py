@@ -17,8 +17,8 @@ from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
 
 CHANGED: Final = (
-    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them with "
-    "`--base-version`."
+    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them (in a "
+    "deployment, with `--base-version`)."
 )
 
 

@@ -25,7 +25,6 @@ from edgetrain.inputs.images.spec import IMAGES
 from edgetrain.inputs.refusals import name_request_option
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs, join_answers
-from edgetrain.models.inference.batches import RowBatches
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.onnx_detector import OnnxDetector
@@ -33,6 +32,7 @@ from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.inference.recordings import RecordingEncoder
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
+from edgetrain.models.runtime.row_batches import RowBatches
 
 Spec = TypeVar("Spec", bound=Contract)
 #: If an input has a number above this, an answer that is not finite is blamed on the input, not on the model.

@@ -11,7 +11,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import ProgramInvalid
 from edgetrain.models.detection.centres import LOGITS
@@ -23,6 +23,7 @@ from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
+from edgetrain.models.runtime.row_batches import RowBatches
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: Average precision also needs detections with low scores.
@@ -70,7 +71,12 @@ def measure(
             for image in _yield_until(x.astype(np.uint8, copy=False), deadline)
         ]
         return measure_detections(spec, detections, y, detector.spec.min_score, classes)
-    answers = answers_of((folder / keys.MODEL_FILE).read_bytes(), _yield_until(x, deadline), LOGITS)
+    model, answers = (folder / keys.MODEL_FILE).read_bytes(), None
+    if TABLE_COLUMNS in spec.preprocessing and deadline == math.inf:
+        loaded = FrozenModel(model)
+        answers = RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
+    if answers is None:
+        answers = answers_of(model, _yield_until(x, deadline), LOGITS)
     wanted = len(classes or spec.labels)
     if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):
         raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {wanted}")

@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Never
 
-from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import DataNotFound, UsageError
 from edgetrain.sdk.session import Session, format_task_argument
@@ -67,10 +66,11 @@ class DataMethods:
         """
         from edgetrain.common.phases import showing_progress
         from edgetrain.common.random_state import random_state_kept
-        from edgetrain.inputs.tables.parsed_files import parsing_once
-        from edgetrain.sdk.arguments import Given, is_model, refuse_unnamed, task_and_data
+        from edgetrain.inputs.tables.parsed_files import keep_parsed_files
+        from edgetrain.sdk.arguments import Given, is_model, is_new_task, refuse_unnamed, task_and_data
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task
+        from edgetrain.sdk.tasks.growth_advice import TaskData
 
         session, reporter = self._session, self._session.reporter
         refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
@@ -84,9 +84,10 @@ class DataMethods:
         given = Given(
             task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables
         )
+        is_new = is_new_task(task)
         with (
             random_state_kept(),
-            parsing_once(),
+            keep_parsed_files(),
             showing_progress(reporter.note),
             task_and_data(given, reporter) as (chosen, source),
         ):
@@ -95,7 +96,7 @@ class DataMethods:
                 session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
             )
         session.imported[chosen.name] = chosen
-        for note in condense(document.notes):
+        for note in TaskData(chosen).condense_notes(document.notes, is_new=is_new):
             reporter.note(note)
         return document
 

@@ -25,6 +25,7 @@ from edgetrain.storage.base import read_record, write_record
 
 #: Small clients are joined, and large ones divided, into groups of about this many inputs. Threads share the groups.
 GROUP_INPUTS: Final = 2**21
+MIN_GROUP_ROWS: Final = 8192
 
 
 def can_join(run: RunRecord, program: TrainingProgram, examples: int) -> bool:
@@ -87,7 +88,7 @@ class JoinedSums:
 
     def _read_groups(self, members: Sequence[ClientData]) -> Iterator[Examples]:
         spec = self._program.spec
-        size = max(GROUP_INPUTS // spec.x.size, 1)
+        size = max(GROUP_INPUTS // spec.x.size, MIN_GROUP_ROWS)
         waiting: list[Examples] = []
         rows = 0
         for member in members:

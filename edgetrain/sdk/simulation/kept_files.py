@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.common.pieces import pieces_of
+from edgetrain.common.whole_files import replace_file
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
 from edgetrain.server.validation.run import CheckedRun
@@ -64,6 +66,21 @@ def copy_version(models: Path, spec: TaskSpec, version: int, folder: Path) -> No
         return
     for file in (models / keys.model_file(spec.task, version, keys.SPEC_FILE)).parent.iterdir():
         shutil.copyfile(file, folder / file.name)
+
+
+def move_results(staged: Path, folder: Path) -> UsageError | None:
+    """Move a temporary folder's content into `folder`. If that fails, it all stays where it is, and the returned error says so."""
+    copies = {file: folder / file.relative_to(staged) for file in staged.rglob("*") if file.is_file()}
+    try:
+        for file, copy in copies.items():
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            replace_file(copy, pieces_of(file))
+    except OSError as error:
+        for copy in filter(Path.exists, copies.values()):
+            copy.unlink()
+        return UsageError(f"{folder} cannot be written ({error.strerror}): the results are in {staged}")
+    shutil.rmtree(staged)
+    return None
 
 
 def estimate_kept_bytes(run: CheckedRun) -> int:

@@ -15,22 +15,22 @@ from edgetrain.common.p256 import new_key
 from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
-from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import replace_file
-from edgetrain.contracts import EvaluatedRound, Manifest, TaskSpec
+from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, TaskSpec
 from edgetrain.contracts.learners import Linear
+from edgetrain.contracts.metrics import main_metric, metric_of
 from edgetrain.contracts.results import add_caveats
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_settings
-from edgetrain.inputs.tables.parsed_files import parsing_once
+from edgetrain.inputs.tables.parsed_files import keep_parsed_files
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
-from edgetrain.sdk.arguments import Given, open_simulation_inputs, refuse_unnamed
+from edgetrain.sdk.arguments import Given, is_new_task, open_simulation_inputs, refuse_unnamed
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
@@ -52,8 +52,10 @@ from edgetrain.sdk.simulation.kept_files import (
     claim_folder,
     copy_version,
     estimate_kept_bytes,
+    move_results,
 )
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
+from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.reports.baselines import list_lines
@@ -205,10 +207,11 @@ def simulate(
         if kept is not None:
             stack.enter_context(claim_folder(kept))
         stack.enter_context(limited_to(cores))
-        stack.enter_context(parsing_once())
+        stack.enter_context(keep_parsed_files())
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
         building.enter_context(showing_progress(reporter.note))
+        is_new = is_new_task(task)
         chosen, source = stack.enter_context(open_simulation_inputs(given, reporter))
         wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
@@ -226,8 +229,10 @@ def simulate(
         )
         index = read_index(stores.data, chosen.name)
         if all(member.is_counted for member in index.clients):
-            reporter.note(f"Read {imported.describe_sizes()}.")
-        for note in condense(index.notes):  # the verdict has the caveats
+            held = sum(member.num_examples for member in index.client_tests)
+            sample = f" (a sample of {held:,})" if held > index.test_examples and index.test_row_owners else ""
+            reporter.note(f"Read {imported.describe_sizes()}{sample}.")
+        for note in TaskData(chosen).condense_notes(index.notes, is_new=is_new):  # the verdict has the caveats
             reporter.note(note)
         run_input = complete_input(federation, wanted, lambda: chosen)
         if not chosen.reads_own_data and (held_out := hold_out_for_own_models(federation, run_input)) is not None:
@@ -295,28 +300,30 @@ def simulate(
         result = Result(
             document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter, reference
         )
+        unsaved = None
         if kept is not None:
+            staged = Path(tempfile.mkdtemp(prefix="edgetrain-results-"))
             if whole is None:
-                copy_version(place / "models", spec, published.version, kept)
-            replace_file(kept / REPORT_FILE, page.encode())
-            result.save_history(kept / HISTORY_FILE)
-            _save_own_models(kept, own, spec, weights, frozen, reference)
+                copy_version(place / "models", spec, published.version, staged)
+            replace_file(staged / REPORT_FILE, page.encode())
+            result.save_history(staged / HISTORY_FILE)
+            _save_own_models(staged, own, spec, weights, frozen, reference)
+            unsaved = move_results(staged, kept)
         has_refusals = any(round_.refused for round_ in document.rounds)
         finished = FinishedRun(
             stores, chosen, facts, weights, own, rounds, run_options, has_owners, bool(baselines), has_refusals
         )
         try:
-            note_verdict(reporter, result.verdict)
-            for caveat in index.caveats:
-                if result.verdict is None or caveat not in result.verdict.summary:
-                    reporter.note(caveat)
-            if baselines or (baselines is None and is_default(finished, reporter)):
+            _note_result(result, spec, index, reporter)
+            if unsaved is None and (baselines or (baselines is None and is_default(finished, reporter))):
                 result.run = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
                 page = report(facts, images, worth=result.baselines, notes=index.notes)
                 if kept is not None:
                     replace_file(kept / REPORT_FILE, page.encode())
         except KeyboardInterrupt:
             reporter.note("The report has no baselines, because of Ctrl-C. The run's model is complete.")
+    if unsaved is not None:  # only now, because an error in the block removes a generated task
+        raise unsaved
     for line in () if result.baselines is None else list_lines(result.baselines):
         reporter.note(line)
     if kept is not None and exporter is not None:  # last, because the user's code may fail
@@ -324,6 +331,22 @@ def simulate(
         for client in own.clients:
             result.for_client(client).export(kept / "clients" / client)
     return result
+
+
+def _note_result(result: Result, spec: TaskSpec, index: DataIndex, reporter: Reporter) -> None:
+    """Show the verdict, the data's caveats that it lacks, and whether more trees would help."""
+    verdict, rounds = result.verdict, result.run.rounds
+    note_verdict(reporter, verdict)
+    for caveat in index.caveats:
+        if verdict is None or caveat not in verdict.summary:
+            reporter.note(caveat)
+    if not spec.is_standalone or verdict is None or verdict.assessment is None:
+        return
+    metric = main_metric(spec.metrics)
+    earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
+    interval = verdict.assessment.intervals.get(metric)
+    if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):
+        reporter.note("The last rounds still improved the model clearly, so more --rounds may help.")
 
 
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.options import list_texts
+from edgetrain.common.text.brevity import condense
 from edgetrain.common.text.classes import OTHER_CLASSES
 from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
@@ -67,6 +68,11 @@ class TaskData:
             if growth.classes or growth.gone or growth.incomplete or (is_contradiction and describe_growth(growth)):
                 error.args = (f"{reason}. {self.advise(growth)}",)
             raise
+
+    def condense_notes(self, notes: Sequence[str], *, is_new: bool) -> list[str]:
+        """Return the lines for an import's notes. If the task `is_new`, its left-out columns have just been named."""
+        named = tuple(f"{SKIPPED_COLUMN} {name}:" for name in self._list_known_columns()) if is_new else ()
+        return condense(note for note in notes if not note.startswith(named))
 
     def note_growth(self, notes: Sequence[str], note: Callable[[str], None]) -> None:
         """Say what is new in accepted data. They are read again only if their reader's `notes` show that something may be."""

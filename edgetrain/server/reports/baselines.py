@@ -4,7 +4,7 @@ from typing import Final
 
 from edgetrain.common.text.figures import counted, format_metric
 from edgetrain.contracts import metric_of
-from edgetrain.contracts.baselines import Baseline, Baselines
+from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command
@@ -35,7 +35,7 @@ ROWS: Final = {
 TRAINED_ON: Final = {
     "pooled": "all data in one place",
     "alone": "each client alone",
-    "new_client": "other clients (as for a new client)",
+    "new_client": "other clients only",
 }
 
 
@@ -56,6 +56,8 @@ def conclude(baselines: Baselines) -> str:
 
 def list_lines(baselines: Baselines) -> list[str]:
     """Return the lines for a terminal."""
+    if all(getattr(baselines, name).reason == INTERRUPTED.reason for name in ROWS):
+        return []
     rows = _list_cells(baselines)
     first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
     return [
@@ -85,8 +87,8 @@ def build_section(baselines: Baselines | None) -> Markup | None:
 def _list_cells(baselines: Baselines) -> list[tuple[str, ...]]:
     """Return the table's headings and its rows."""
     metric = baselines.metric
-    of_run = "your personal models" if baselines.is_personal else "your federated model"
-    rows: list[tuple[str, ...]] = [("another model, trained on", "that model", of_run, "both tested on")]
+    of_run = "your personal models" if baselines.is_personal else "yours"
+    rows: list[tuple[str, ...]] = [("a model trained on", "scores", of_run, "both tested on")]
     for name, heading in TRAINED_ON.items():
         row: Baseline = getattr(baselines, name)
         figures = (format_metric(metric, one[metric]) if metric in one else "-" for one in (row.metrics, row.federated))

@@ -28,7 +28,7 @@ def test_up_in_the_foreground_stops_its_cloud(own_shell, how):
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
 def test_up_that_is_interrupted_while_it_deploys_stops_its_cloud(own_shell, how):
-    up = own_shell.start("up", "--detach", "--port", "0")
+    up = own_shell.start("up", "--detach", "--port", "0", "--verbose")
     wait_for(up, "publishing")
     started = family(process.status(own_shell.data_dir).pid)
     up.send_signal(how)

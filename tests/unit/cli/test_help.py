@@ -126,7 +126,7 @@ REFUSED = {
 @pytest.mark.parametrize(
     ("name", "usual"),
     [
-        ("simulate", f"--task --clients --alpha {OF_RUNS} --out"),
+        ("simulate", f"--task --clients --alpha {OF_RUNS} --save"),
         ("federate", f"--task {OF_RUNS} --devices --sites --detach"),
         ("plan", f"--task {OF_RUNS} --devices --sites --input"),
     ],

@@ -1,5 +1,6 @@
 """From a table to a saved model and its predictions: what is kept, what is printed, and that the short cuts change no result."""
 
+import errno
 import shlex
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import edgetrain
 from edgetrain.common.text.brevity import Detail, condense, is_round_shown
 from edgetrain.errors import UsageError
 from edgetrain.inputs.tables import sheets
-from edgetrain.models.inference import batches
+from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.predictions import predict_in_batches
 from edgetrain.sdk.simulation import joined_sums, kept_files
@@ -25,7 +26,7 @@ def table(tmp_path, monkeypatch):
     rng, lines = np.random.default_rng(0), ["farm,a,b,soil,label" + "".join(f",empty{at}" for at in range(30))]
     for farm in rng.choice(["north", "south", "west"], 600, p=[0.7, 0.15, 0.15]):
         (a, b), soil = rng.normal(size=2), rng.choice(["clay", "sand", "loam"])
-        label = "<wet>" if a + b > (soil == "sand") else "dry"
+        label = "<wet>" if a + b > (soil == "sand") else "<wet> not"
         lines.append(f"{farm},{a:.4f},{b:.4f},{soil},{label}" + "," * 30)
     Path("soil.csv").write_text("\n".join(lines) + "\n")
 
@@ -65,6 +66,7 @@ def test_a_command_fits_on_a_screen_and_its_next_commands_work(edgetrain_):
 @pytest.mark.slow
 def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypatch):
     monkeypatch.setattr(joined_sums, "GROUP_INPUTS", 1000)  # one client is divided, and two are joined
+    monkeypatch.setattr(joined_sums, "MIN_GROUP_ROWS", 1)
     with monkeypatch.context() as patched:
         patched.setattr("edgetrain.sdk.simulation.clients.Processes.map", None)
         patched.setattr("edgetrain.sdk.simulation.baselines.training.SideRuns.federate", None)
@@ -103,6 +105,24 @@ def test_the_file_is_parsed_once_and_all_is_saved_before_the_baselines(monkeypat
         assert ("&lt;wet&gt;" in page, "<wet>" in page) == (True, False)
 
 
+def test_a_full_disk_keeps_the_results_elsewhere_and_the_folder_empty(monkeypatch, tmp_path):
+    def fill(file, _pieces):
+        if any(file.parent.iterdir()):
+            raise OSError(errno.ENOSPC, "No space left on device")
+        file.touch()
+
+    monkeypatch.setattr(kept_files, "replace_file", fill)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with pytest.raises(UsageError, match=r"trial cannot be written.*No space left") as refused:
+        simulate(save="trial")
+    assert (Path("trial").exists(), Path("soil.py").exists()) == (False, True)
+    assert len(edgetrain.predict(str(refused.value).split()[-1], "soil.csv").lines) == 600
+
+
+def test_a_mistyped_folder_is_not_taken_for_a_task(edgetrain_):
+    assert "./trail does not exist" in edgetrain_("predict", "./trail", "soil.csv").stderr
+
+
 def test_a_folder_is_refused_before_the_work():
     with kept_files.claim_folder(Path("trial")), pytest.raises(UsageError, match="another simulation is using trial"):
         simulate(save="trial")
@@ -122,16 +142,20 @@ def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
     expected = edgetrain.predict("trial", "new.csv")
     monkeypatch.setattr("edgetrain.sdk.models.inputs.MAX_WHOLE_BYTES", 0)
     monkeypatch.setattr(sheets, "PIECE_CHARACTERS", 16_000)
-    monkeypatch.setattr(batches, "MIN_ROWS", 1)
+    monkeypatch.setattr(row_batches, "MIN_ROWS", 1)
     calls, run = [], FrozenModel.run
     monkeypatch.setattr(FrozenModel, "run", lambda *given: calls.append(1) or run(*given))
     found = [*predict_in_batches("trial", "new.csv")]
-    assert len(calls) == len(found) * batches.CHECKED_ROWS == 96
+    assert len(calls) == len(found) * row_batches.CHECKED_ROWS == 96
     assert np.concatenate([one.values for one in found]).tolist() == expected.values.tolist()
     assert np.concatenate([one.lines for one in found]).tolist() == expected.lines.tolist()
     later = "".join(Path("new.csv").read_text().splitlines()[found[0].lines[-1] :]).count("peat")
     (note,) = (note for one in found for note in one.notes if "(peat)" in note)
     assert note.endswith(f"and {later} later lines")
+
+    calls.clear()
+    edgetrain.evaluate("trial", "soil.csv")
+    assert len(calls) == row_batches.CHECKED_ROWS
 
     simulate(save="other", rounds=2)
     Path("other/weights.safetensors").replace("trial/weights.safetensors")

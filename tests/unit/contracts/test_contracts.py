@@ -111,7 +111,7 @@ def test_a_sha256_is_64_hex_digits(sha: str) -> None:
         {"rounds": limits.MAX_ROUNDS + 1},
         {"clients_per_round": limits.MAX_COHORT + 1},
         {"min_clients": 0},
-        {"max_examples": 2**21},
+        {"max_examples": 2 * limits.MAX_CLIENT_EXAMPLES},
         {"seed": 2**63},
         {"unknown": 1},
     ],

@@ -7,7 +7,7 @@ from typing import Any, Final
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
-from edgetrain.contracts.baselines import Advice, Baseline, Baselines
+from edgetrain.contracts.baselines import INTERRUPTED, Advice, Baseline, Baselines
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
@@ -33,7 +33,6 @@ MAX_INPUTS: Final = 25_000_000
 NOT_COVERED: Final = (
     "Epsilon does not cover these figures: they have no noise. They are not in the report or in the model's files."
 )
-INTERRUPTED: Final = Baseline(reason="interrupted")
 
 
 @dataclass(frozen=True)

@@ -113,7 +113,8 @@ class Rows:
                 model = self._side.train(recipe, "pooled", examples)
         if self._is_by_client:
             return self._compare_on_clients(model)
-        return self._compare_on_test_set(self._side.program, model)
+        row = self._compare_on_test_set(self._side.program, model)
+        return row.model_copy(update={"outcome": "similar"}) if model is self._weights else row
 
     def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
         test = self._side.read_test()

@@ -17,7 +17,7 @@ from edgetrain.inputs.tables.blocks import split_text
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.columns import Columns, Date, Number
 from edgetrain.inputs.tables.packed import PackedColumn
-from edgetrain.inputs.tables.parsed_files import parsing_once
+from edgetrain.inputs.tables.parsed_files import keep_parsed_files
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.survey import ColumnSurvey
 
@@ -210,7 +210,7 @@ def test_a_full_disk_names_its_remedy(tmp_path, small_pieces, monkeypatch):
 
 def test_a_file_is_parsed_again_only_if_it_or_its_layout_changes(tmp_path):
     (path := tmp_path / "table.csv").write_text("a,b\n1,2\n")
-    with parsing_once():
+    with keep_parsed_files():
         first = read_table(path, Reading())
         first.notes.append(("a remark", "of the first reader"))
         second = read_table(path, Reading(names=["a"], missing=["2"]))
