@@ -108,7 +108,7 @@ class JoinedSums:
             yield join_examples(waiting)
 
     def _record(self, cohort: Cohort, total: Int64, loss: float, seconds: float) -> None:
-        """Store the total, and a receipt for each client that names it. A client's time and bytes follow from its share of the examples."""
+        """Store the total, and receipts with its checksum. A client's time and bytes follow from its share of the examples."""
         runs, run_id = self._stores.runs, cohort.run_id
         stored = runs.put_once(keys.partial_sum(run_id, cohort.round, 0), total.tobytes()).stored
         examples = sum(member.num_examples for member in cohort.clients)
@@ -118,7 +118,7 @@ class JoinedSums:
                 run_id=run_id,
                 round=cohort.round,
                 client=member.client,
-                key=stored.key,
+                key=keys.update(run_id, cohort.round, member.client),
                 version_id=stored.version_id,
                 sha256=stored.sha256,
                 size=stored.size // 2 if member.num_examples < most_in_int32 else stored.size,

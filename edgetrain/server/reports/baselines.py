@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.figures import counted, format_metric
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines
@@ -10,6 +11,8 @@ from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command
 
 TITLE: Final = "What federating is worth"
+#: Further advice is only in the report, and shown with `--verbose`.
+MAX_ADVICE: Final = 3
 #: A row's field -> its name in the conclusion, and the words if it is better than the run, worse, or similar.
 ROWS: Final = {
     "pooled": (
@@ -60,12 +63,14 @@ def list_lines(baselines: Baselines) -> list[str]:
         return []
     rows = _list_cells(baselines)
     first, second, third = (max(len(row[column]) for row in rows) for column in range(3))
+    advice = [line for one in baselines.advice for line in (one.text, f"  {one.command}")]
     return [
         f"{TITLE} ({_describe_metric(baselines.metric)}):",
         *(f"  {way:<{first}}  {own:>{second}}  {run:>{third}}  {about}" for way, own, run, about in rows),
         baselines.conclusion,
         *baselines.caveats,
-        *(line for advice in baselines.advice for line in (advice.text, f"  {advice.command}")),
+        *advice[: 2 * MAX_ADVICE],
+        *map(Detail, advice[2 * MAX_ADVICE :]),
     ]
 
 

@@ -141,7 +141,7 @@ def stones(tmp_path, monkeypatch):
 
 @pytest.mark.tensorflow
 def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
-    outcome = edgetrain_(*stones, "--json")
+    outcome = edgetrain_(*stones, "--json", "--verbose")
     assert outcome.document["examples_per_label"].keys() == {"flint", "marble"}
     for result in (
         "The label column is sort",

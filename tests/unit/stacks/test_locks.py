@@ -143,8 +143,8 @@ def test_what_is_declared_is_locked() -> None:
 # --- layers
 
 
-@pytest.mark.parametrize("lock", LAYER_LOCKS, ids=lambda lock: lock.name)
-def test_layers_hold_the_versions_that_the_tests_run_with(lock: Path) -> None:
+@pytest.mark.parametrize("lock", [*LAYER_LOCKS, ROOT / "requirements/product.lock"], ids=lambda lock: lock.name)
+def test_layers_and_the_demo_hold_the_versions_that_the_tests_run_with(lock: Path) -> None:
     everything = locked(ROOT / "requirements" / "dev.lock")
     for name, (versions, _) in locked(lock).items():
         assert set(versions) <= set(everything[name][0]), name

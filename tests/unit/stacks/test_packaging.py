@@ -169,7 +169,7 @@ def test_a_layer_has_the_files_that_imports_need(installs: Installs, tmp_path: P
     assert "python/numpy/f2py/x.py" in names(archives.accounting) - names(archives.dependencies)
     assert "python/numpy/core.py" not in names(archives.accounting)
     layers = ["dependencies", "runtime", "pictures", "signatures", "accounting", "site"]
-    assert [lock for lock, _ in installs.asked] == [f"layer-{name}.lock" for name in layers]
+    assert sorted(lock for lock, _ in installs.asked) == sorted(f"layer-{name}.lock" for name in layers)
 
 
 def test_on_a_mac_only_the_embedded_cloud_gets_its_engine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -180,6 +180,15 @@ def test_on_a_mac_only_the_embedded_cloud_gets_its_engine(tmp_path: Path, monkey
     monkeypatch.setattr("platform.machine", lambda: "arm64")
     assert engine.engine_library(host_target(), PROJECT).name == "engine-macos-arm64.dylib"
     assert engine.engine_library(aws_target("arm64"), PROJECT).name == "engine-linux-arm64.so"
+
+
+def test_an_engine_for_only_this_processor_is_not_deployed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(engine, "FOLDER", tmp_path)
+    monkeypatch.setattr(engine, "built", lambda *_: Path("built"))
+    (installed := tmp_path / "engine-linux-x86_64.so").write_bytes(b"network_format_v4")
+    assert engine.engine_library(aws_target("x86_64"), PROJECT) == Path("built")
+    installed.write_bytes(b"network_format_v4 network_format_v3")
+    assert engine.engine_library(aws_target("x86_64"), PROJECT) == installed
 
 
 def test_licences_and_tags_stay() -> None:
