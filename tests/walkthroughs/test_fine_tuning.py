@@ -41,9 +41,12 @@ def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> N
         central = reader.run("edgetrain train --task materials")
     finally:
         process.stop(tmp_path / "cloud")
-    shown, generated = reader.text, printed["edgetrain simulate --task materials --images images"]
+    shown, generated = (
+        reader.text,
+        printed["edgetrain simulate --task materials --images images --save materials-model"],
+    )
     for line in ("because the images have 8 bits and 96 pixels", "backbones.efficientnet(224),"):
-        assert line in generated
+        assert line in generated + (tmp_path / "materials.py").read_text()
         assert line in shown
     (of_device,) = (text for command, text in printed.items() if command.startswith("edgetrain device run"))
     assert [json.loads(line)["label"] for line in of_device.splitlines() if line.startswith("{")] == ["grass"] * 4
@@ -53,7 +56,8 @@ def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> N
         assert line in result
         assert line in shown
     materials, surfaces, greek = [accuracies(text) for command, text in printed.items() if "simulate" in command]
-    assert (len(materials), len(surfaces), len(greek)) == (100, 5, 3)
+    assert (len(materials), len(surfaces), len(greek)) == (6, 5, 3)
+    assert "round 100/100" in generated
     assert materials[-1] >= 98, materials
     assert surfaces[-1] >= 90, surfaces
     assert greek[-1] >= 90, greek

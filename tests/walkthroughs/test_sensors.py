@@ -24,7 +24,7 @@ def test_a_device_answers_streams_as_the_simulated_models_answer_files(tmp_path:
     for task, file in (("moves", "day.csv"), ("whistles", "room.wav")):
         (simulated,) = (text for command, text in printed.items() if f"simulate --task {task}" in command)
         assert "Test clients, which do not train (2)" in simulated
-        assert float(re.findall(r"^round 1: .* accuracy ([\d.]+) %", simulated, re.M)[0]) >= 95
+        assert float(re.findall(r"^round 1/1: .* accuracy ([\d.]+) %", simulated, re.M)[0]) >= 95
         lines = printed[f"edgetrain predict {task}-model {file}"].splitlines()
         rows = [*csv.DictReader([lines[0], *(line for line in lines if re.match(r"[\d.]+,", line))])]
         of_device = printed[f"cat {file} | edgetrain device run --task {task} --input -"]

@@ -80,6 +80,7 @@ from edgetrain.tasks import phases, registry
 from edgetrain.tasks.compiler.building import load_or_build
 
 phases.QUIET_SECONDS, notes = 0, []
+phases.LINE_FACTOR = 0
 result = edgetrain.simulate("net.py", clients=2, rounds=1, processes=1, say=notes.append)
 used = {"notes": notes, "weights": [array.tolist() for array in result.weights.values()]}
 if "keras" not in sys.modules:
