@@ -1,6 +1,7 @@
 """Keep arrays for later in bounded memory. What does not fit waits in a temporary file that has no name, so a crash leaves nothing."""
 
 import math
+import os
 import tempfile
 import threading
 import weakref
@@ -46,7 +47,7 @@ class Spool:
                 file.seek(self._in_file)
                 data = np.ascontiguousarray(array).reshape(-1).view(np.uint8).data
                 while data:
-                    data = data[file.write(data) :]
+                    data = data[file.write(data[: 2**30]) :]
             except OSError as error:
                 raise UsageError(
                     f"large data wait in {tempfile.gettempdir()}, which cannot be written ({error.strerror}): set TMPDIR to a "
@@ -55,12 +56,13 @@ class Spool:
             self._in_file += array.nbytes
             return SpooledArray(self, self._in_file - array.nbytes, array.shape, array.dtype)
 
-    def read(self, offset: int, size: int) -> bytes:
+    def read(self, offset: int, size: int) -> bytearray:
         """Return bytes of the file."""
-        with self._lock:
-            file = self._open()
-            file.seek(offset)
-            return file.read(size)
+        found = bytearray(size)
+        rest = memoryview(found)
+        while rest:  # the system reads at most 2 GB at once
+            rest = rest[os.preadv(self._open().fileno(), [rest[: 2**30]], offset + size - len(rest)) :]
+        return found
 
     def _open(self) -> IO[bytes]:
         if self._file is None:

@@ -19,6 +19,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.spool import Spool, SpooledArray
 from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.copies import Beginnings
@@ -39,6 +40,9 @@ from edgetrain.inputs.tables.persons import Persons
 from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task
+
+#: Examples that wait for their client's turn.
+_Waiting = tuple[Array | SpooledArray, Array, Array | None]
 
 
 @dataclass(frozen=True)
@@ -204,26 +208,30 @@ class TableSource(ClientSource):
             yield from _join_consecutive(pieces)
             return
         if options.clients is None:
-            by_name = _join_by_name(pieces)
+            by_name = _collect_by_name(pieces)
         else:
             by_name = self._pool_and_divide(pieces, options.clients, findings.sides)
         self._clients = len(by_name)
         ids = client_ids(by_name, findings.remarks)
         for name in sorted(by_name, key=ids.__getitem__):
-            yield _ClientRows(ids[name], f"client {name}", by_name.pop(name))
+            yield _ClientRows(
+                ids[name], f"client {name}", join_parts([(x[:], y, weights) for x, y, weights in by_name.pop(name)])
+            )
 
-    def _pool_and_divide(self, pieces: Iterator[_ClientRows], clients: int, sides: Sides) -> dict[str, Examples]:
+    def _pool_and_divide(self, pieces: Iterator[_ClientRows], clients: int, sides: Sides) -> dict[str, list[_Waiting]]:
         """Return the examples of all tables, divided among this number of made-up clients."""
         of_tables = [piece.examples for piece in pieces]
         if not of_tables:
             return {}
         pooled = join_parts(of_tables)
+        of_tables.clear()
         labels = pooled[1]
         sides.pooled = len(labels)
         if self._task.kind != "regression":
             labels = labels.astype(np.int64)
         divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out)
-        return {name: _select_rows(pooled, rows) for name, rows in divided.items()}
+        spool = Spool()
+        return {name: [_put_aside(_select_rows(pooled, rows), spool)] for name, rows in divided.items()}
 
     def _split_client(self, rows: _ClientRows, findings: _Findings) -> Iterable[ClientPart]:
         """Return a client's training and test part."""
@@ -261,11 +269,17 @@ def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
         yield _ClientRows(client, where, join_parts([piece.examples for piece in own]))
 
 
-def _join_by_name(pieces: Iterator[_ClientRows]) -> dict[str, Examples]:
-    by_name = defaultdict[str, list[Examples]](list)
+def _collect_by_name(pieces: Iterator[_ClientRows]) -> dict[str, list[_Waiting]]:
+    by_name = defaultdict[str, list[_Waiting]](list)
+    spool = Spool()
     for piece in pieces:
-        by_name[piece.client].append(piece.examples)
-    return {name: join_parts(parts) for name, parts in by_name.items()}
+        by_name[piece.client].append(_put_aside(piece.examples, spool))
+    return by_name
+
+
+def _put_aside(examples: Examples, spool: Spool) -> _Waiting:
+    x, y, weights = examples
+    return spool.put(x), y, weights
 
 
 def _select_rows(examples: Examples, rows: Array) -> Examples:
