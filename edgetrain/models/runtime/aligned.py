@@ -1,5 +1,7 @@
 """Arrays that begin at a cache line. NumPy's large arrays begin 16 bytes after one, so each vector of the engine in C would touch two."""
 
+from collections.abc import Sequence
+from itertools import accumulate
 from math import prod
 from typing import Any, Final
 
@@ -15,3 +17,11 @@ def aligned_zeros(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[A
     whole = np.zeros(size + LINE_BYTES, np.uint8)
     begin = -whole.ctypes.data % LINE_BYTES
     return whole[begin : begin + size].view(dtype).reshape(shape)
+
+
+def allocate_tensors(shapes: Sequence[tuple[int, ...]]) -> list[npt.NDArray[np.float32]]:
+    """Return aligned zeros of each shape, from one allocation."""
+    line = LINE_BYTES // 4
+    *begins, total = accumulate((line * (prod(shape) // line + 1) for shape in shapes), initial=0)
+    whole = aligned_zeros((total,), np.float32)
+    return [whole[begin : begin + prod(shape)].reshape(shape) for begin, shape in zip(begins, shapes, strict=True)]

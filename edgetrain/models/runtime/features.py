@@ -108,7 +108,11 @@ class Features:
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
         """Return the inputs of steps for x [examples, ...]. `mirrored`: flipped images are needed, too."""
         if self._spec.features is None:
-            return partial(images_of, x) if mirrored else x.__getitem__
+            if mirrored:
+                return partial(images_of, x)
+            # `take` is three times as fast for a batch, but would copy all of any other array first.
+            is_plain = isinstance(x, np.ndarray) and x.flags.c_contiguous and x.flags.aligned
+            return partial(x.take, axis=0) if is_plain else x.__getitem__
         keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[:]]
         keys = [*keys, *(key + b"flipped" for key in keys if mirrored)]
         for key in keys:  # first, so that new examples do not replace these

@@ -13,7 +13,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Float32
 from edgetrain.contracts import OPTIMIZERS, ClientSettings
-from edgetrain.models.runtime.aligned import aligned_zeros
+from edgetrain.models.runtime.aligned import allocate_tensors
 
 
 class Optimizer(ABC):
@@ -29,9 +29,9 @@ class Optimizer(ABC):
     def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float]) -> None:
         self.settings, shapes = settings, list(shapes)
         if settings.get("momentum") or "beta_1" in settings:
-            self.first = [aligned_zeros(shape, np.float32) for shape in shapes]
+            self.first = allocate_tensors(shapes)
         if "beta_2" in settings:
-            self.second = [aligned_zeros(shape, np.float32) for shape in shapes]
+            self.second = allocate_tensors(shapes)
 
     def next_rate(self, learning_rate: float) -> float:
         """Count a step, and return its learning rate with the optimiser's corrections."""

@@ -320,7 +320,7 @@ class TrainingProgram:
         if settings.mirror:
             y = {name: with_mirrored(objects) for name, objects in y.items()}
             planned = ((rows + len(x) * self._draws.integers(2, size=len(rows)), rate) for rows, rate in planned)
-        return planned, lambda rows: (seen(rows), _rows(y, rows))
+        return planned, lambda rows: (seen(rows), {name: values.take(rows, 0) for name, values in y.items()})
 
     def _scale(self, batch: Batch, scaler: Scaler) -> Batch:
         """Return a batch with standardised examples."""
@@ -409,7 +409,7 @@ class TrainingProgram:
             labels = y[tensor.name]
             _check_array(tensor.name, labels, (len(x), *tensor.shape), None)
             self._check_labels(tensor.name, labels, self.classes)
-        return {tensor.name: y[tensor.name].astype(tensor.dtype) for tensor in self.spec.y}
+        return {tensor.name: y[tensor.name].astype(tensor.dtype, order="C") for tensor in self.spec.y}
 
 
 def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> Iterator[tuple[Rows, float]]:
@@ -423,7 +423,7 @@ def _batch(examples_of: Callable[[Rows], Part], weigh: Callable[[Rows], Float32]
 
     def part(which: slice) -> Part:
         x, labels = examples_of(rows[which])
-        return x, {**labels, **_rows(weights, which)}
+        return x, {**labels, **_rows(weights, which)} if weights else labels
 
     return Batch(len(rows), part)
 
