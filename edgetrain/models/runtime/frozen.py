@@ -23,7 +23,7 @@ from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
-from edgetrain.models.runtime.row_batches import RowBatches
+from edgetrain.models.runtime.row_batches import MIN_ROWS, RowBatches
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: Average precision also needs detections with low scores.
@@ -72,7 +72,7 @@ def measure(
         ]
         return measure_detections(spec, detections, y, detector.spec.min_score, classes)
     model, answers = (folder / keys.MODEL_FILE).read_bytes(), None
-    if TABLE_COLUMNS in spec.preprocessing and deadline == math.inf:
+    if TABLE_COLUMNS in spec.preprocessing and len(x) >= MIN_ROWS and deadline == math.inf:
         loaded = FrozenModel(model)
         answers = RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:
