@@ -17,13 +17,13 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.models.detection.centres import LOGITS
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.scoring import average_precision, precision_by_class
+from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
-from edgetrain.models.runtime.row_batches import MIN_ROWS, RowBatches
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: Average precision also needs detections with low scores.
@@ -72,9 +72,9 @@ def measure(
         ]
         return measure_detections(spec, detections, y, detector.spec.min_score, classes)
     model, answers = (folder / keys.MODEL_FILE).read_bytes(), None
-    if TABLE_COLUMNS in spec.preprocessing and len(x) >= MIN_ROWS and deadline == math.inf:
+    if TABLE_COLUMNS in spec.preprocessing and len(x) >= row_batches.MIN_ROWS and deadline == math.inf:
         loaded = FrozenModel(model)
-        answers = RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
+        answers = row_batches.RowBatches(folder, spec, loaded, loaded.output(LOGITS)).run(x)
     if answers is None:
         answers = answers_of(model, _yield_until(x, deadline), LOGITS)
     wanted = len(classes or spec.labels)
