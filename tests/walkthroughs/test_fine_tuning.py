@@ -46,7 +46,7 @@ def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> N
         printed["edgetrain simulate --task materials --images images --save materials-model"],
     )
     for line in ("because the images have 8 bits and 96 pixels", "backbones.efficientnet(224),"):
-        assert line in generated + (tmp_path / "materials.py").read_text()
+        assert line in generated + (reader.folder / "materials.py").read_text()
         assert line in shown
     (of_device,) = (text for command, text in printed.items() if command.startswith("edgetrain device run"))
     assert [json.loads(line)["label"] for line in of_device.splitlines() if line.startswith("{")] == ["grass"] * 4
