@@ -1,4 +1,4 @@
-"""What one would write in place of Edgetrain's commands, for pooled data. Each function imports only what it needs."""
+"""These scripts do the jobs of Edgetrain's commands on pooled data. Each function imports only what it needs."""
 
 import sys
 from pathlib import Path

@@ -12,7 +12,7 @@ from edgetrain.common.spool import SpooledArray, locate_rows
 from edgetrain.common.text.numbers import Cell
 from edgetrain.inputs.tables.blocks import decode_cells
 
-#: What all cells are, besides gaps: numbers with this decimal mark or with none; or words with digits, such as times and ids.
+#: The content of all cells besides gaps: numbers with this decimal mark or with none; or words with digits, such as times and ids.
 Content = Literal[".", ",", "unmarked", "codes"]
 #: The cells that an iteration decodes at once. Most end after a few.
 DECODED_AT_ONCE: Final = 1024
@@ -77,7 +77,7 @@ class PackedColumn:
 
     @cached_property
     def content(self) -> Content | None:
-        """What all cells are, if that is known."""
+        """The kind of content that all cells share, or None if it is mixed or unknown."""
         found = {piece.content for piece, _ in self._locate()}
         if found in ({"unmarked", "."}, {"unmarked", ","}):
             found.remove("unmarked")
