@@ -15,6 +15,9 @@ from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.logs.encode import encode_file
 
 LOG = Windows(channels=("ax", "gz"), rate=10, length=12, hop=7, time_unit="s", missing=("-999",), decimal=".")
+SENSORS = LOG.model_copy(
+    update={"channels": ("acc.x", "gyro.x", "hr.x"), "sensors": ("acc", "gyro", "hr"), "slow_channels": {"hr.x": 1.25}}
+)
 SOUND = Sound(window=8_000, hop=3_000)
 #: Rates and lengths: short and long clips, the longest clip, the shortest recording, and one that ends with a window.
 SOUNDS = (
@@ -37,11 +40,14 @@ def list_sound_cases() -> list[dict[str, Any]]:
 def list_log_cases() -> list[dict[str, Any]]:
     """Return the windows and notes of logs as loggers write them. `expected` is None for one that is refused."""
     cases: list[dict[str, Any]] = []
-    for name, text in _write_logs():
+    logs = [(LOG, *log) for log in _write_logs()] + [(SENSORS, *log) for log in _write_sensors()]
+    for settings, name, text in logs:
         rate = 20 if "given rate" in name else None
-        case = {"name": name, "settings": LOG.to_json(), "rate": rate, "csv": text}
+        case = {"name": name, "settings": settings.to_json(), "rate": rate, "csv": text}
         try:
-            batches = [*encode_file(LOG, io.BytesIO(text.encode()), InputOrigin("log.csv", options={"rate": rate}))]
+            batches = [
+                *encode_file(settings, io.BytesIO(text.encode()), InputOrigin("log.csv", options={"rate": rate}))
+            ]
         except DataFileInvalid:
             cases.append({**case, "expected": None, "notes": []})
         else:
@@ -55,6 +61,25 @@ def _summarise(batches: Iterable[ExampleBatch]) -> list[list[Any]]:
         for batch in batches
         for span, x in zip(batch.spans, batch.x, strict=True)
     ]
+
+
+def _write_sensors() -> Iterator[tuple[str, str]]:
+    def list_rows(delay: float = 0, pulses: Iterable[float] = range(5)) -> list[tuple[float, str]]:
+        times = {"acc": np.arange(45) / 10, "Gyro": np.arange(22) / 5 + delay, "hr": pulses}
+        return [(time, sensor) for sensor, own in times.items() for time in own]
+
+    def write(rows: Iterable[tuple[float, str]], spell: Callable[[float], object] = "{:.4f}".format) -> str:
+        lines = (f"{spell(time)},{sensor},{np.sin(len(sensor) * time):.3f}" for time, sensor in rows)
+        return "\n".join(["time,sensor,x", *lines])
+
+    yield "sensors in turns", write(sorted(list_rows()))
+    yield "one sensor after the other", write(list_rows(0.03))
+    yield "sensors with whole seconds", write(sorted(list_rows()), int)
+    yield "sensors with a restart", write(sorted(list_rows(pulses=np.arange(15) * 0.3)) * 2)
+    yield "a slow sensor stops", write(list_rows(pulses=[0, 1]))
+    yield "a further sensor", write([*list_rows(), (1, "light")])
+    yield "sensors with a given rate", write(list_rows(pulses=range(40)) * 2).replace("time", "other")
+    yield "no names of sensors", write(list_rows()).replace("sensor", "other")
 
 
 def _write_logs() -> Iterator[tuple[str, str]]:

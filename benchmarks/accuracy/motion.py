@@ -23,8 +23,7 @@ from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.datasets.holdout.train_test_split import HoldOut
-from edgetrain.datasets.logs.source import LogSource
-from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.opening import FolderOptions, open_folder
 from edgetrain.tasks.registry import get_task_lazily
 
 PUBLISHED: Final = [f"person-{number:02}" for number in (2, 4, 9, 10, 12, 13, 18, 20, 24)]
@@ -71,7 +70,9 @@ def measure(name: str, folder: Path, folds: Sequence[Sequence[str]], model: str 
         edgetrain.simulate(name, data=data, model=model, test_clients=fold, baselines=False, folder=f"{name}-{at}")
         for at, fold in enumerate(folds)
     ]
-    parts = [*LogSource(get_task_lazily(name, print), Tables(folder, TableOptions()), HoldOut(0), {})]
+    parts = [
+        *open_folder(folder, FolderOptions(format="csv", hold_out=HoldOut(0))).source(get_task_lazily(name, print))
+    ]
     x, y = np.concatenate([part.x[:] for part in parts]), np.concatenate([part.y for part in parts])
     people, statistics = np.concatenate([np.full(len(part.y), part.client) for part in parts]), compute_statistics(x)
     scores, sizes = [], []

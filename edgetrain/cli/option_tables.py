@@ -51,7 +51,10 @@ def with_notation_options(command: Command) -> Command:
 def with_input_options(command: Command) -> Command:
     """Do the same with the options that say how recordings are cut."""
     return _expanded(
-        command, "options", {name: DataOptions.__annotations__[name] for name in INPUT_OPTIONS}, DataOptions
+        command,
+        "options",
+        {name: DataOptions.__annotations__[name] for name in INPUT_OPTIONS if name != "labels_from"},
+        DataOptions,
     )
 
 

@@ -28,6 +28,9 @@ NONE: Final = "(none)"
 FLAGS: Final = ("0", "1")
 #: The summary of sound that is constant during silence.
 LOUDNESS: Final = "log loudness"
+#: The beginnings of the summaries of logs that show another sign, and another unit. Only references count the second.
+MEAN_OF: Final = "mean of "
+MAGNITUDE_OF: Final = "log magnitude of "
 #: The subjects that describe the input's values.
 INPUT_SUBJECTS: Final = ("column", "input")
 #: The source that is not a device. No device's id has a slash.

@@ -1,4 +1,4 @@
-"""Read files from folders: one for each client, with one for each class in it."""
+"""Read files that each have one class, such as images and sounds in folders of classes."""
 
 import hashlib
 from collections import Counter, defaultdict
@@ -33,7 +33,7 @@ COPIES: Final = 3
 
 
 class ClassFolders(RecordingSource):
-    """Files whose folder's name is their class. Each gives any number of examples, and is held out as a whole.
+    """Files whose paths or a table give their classes. Each gives any number of examples, and is held out as a whole.
 
     A subclass sets `kind` and `files`, and may override `encode_file` and `hash_file`.
     """
@@ -44,7 +44,9 @@ class ClassFolders(RecordingSource):
         """Sort the files as `find_layout` does, and raise its errors."""
         if task.kind != "classification":
             raise UsageError(f"task {task.name} is not a classifier, as {self.files.noun} in folders of classes need")
-        layout = find_layout(folder, self.files, options.clients, options.owner, Classes(task.labels))
+        layout = find_layout(
+            folder, self.files, options.clients, options.owner, Classes(task.labels), options=options.labels
+        )
         if options.skips_new_classes:
             counts = Counter(one.label for one in layout.files)
             new = {label: counts[label] for label in Classes(task.labels).find_new(counts)}
@@ -121,7 +123,8 @@ class ClassFolders(RecordingSource):
         classes = Classes(self._task.labels)
         for one in files:
             if classes.number_of(one.label) is None:
-                raise DataFileInvalid(f"{one.path.parent}: {classes.refusal(one.label)}")
+                where = one.path.parent if one.label in one.path.parent.parts else one.path
+                raise DataFileInvalid(f"{where}: {classes.refusal(one.label)}")
         return np.array([classes.number_of(one.label) for one in files], np.int32)
 
     def _choose_test(self, sides: Sides, client: str, files: list[Sorted]) -> Mask:

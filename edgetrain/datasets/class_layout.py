@@ -1,6 +1,6 @@
-"""Find the client, the class and the split of each file below a folder, by the names of its folders."""
+"""Find the client, the class and the split of each file below a folder."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -9,24 +9,22 @@ from typing import Final
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.datasets.boxes.formats import other_format
+from edgetrain.datasets.boxes.formats import FORMATS, find_formats, other_format
 from edgetrain.datasets.class_names import are_classes_second, note_spellings
+from edgetrain.datasets.labels.base import FOLDERS, Found, Labelling, LabelOptions
+from edgetrain.datasets.labels.choosing import LabelSearch, advise_labels_from
+from edgetrain.datasets.labels.paths import label_by_folders
+from edgetrain.datasets.labels.split_folders import SPLIT_OR_NOT, find_splits
 from edgetrain.datasets.owners import client_ids, format_client_id, spread
 from edgetrain.datasets.sources import MAX_EXAMPLES, NO_CLIENT
-from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, TRAINED_ON, Split, recognise_split, splits_among_classes
+from edgetrain.datasets.splits import NO_TEST, TRAINED_ON, Split, recognise_split, splits_among_classes
 from edgetrain.errors import DataFileInvalid
 
 #: Clients of a data set that has no owners.
 CLIENTS: Final = 10
-#: A split's folder is the first of a path, or the second, below a client's.
-SPLIT_DEPTH: Final = 2
-SPLIT_OR_NOT: Final = "expected only splits next to a split; move the other folders, or rename what is not a split"
 TOGETHER: Final = "Folders that are read together, with their subfolders as classes"
-
-#: The names of the folders above a file.
-Place = tuple[str, ...]
-Found = tuple[Path, Split | None, list[str]]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,6 +38,7 @@ class ClassFiles:
         find_damage: returns why a file cannot be read, or None.
         unsupported: the remark for each ending of similar files that are skipped.
         other_layout: what else an owner's folder may hold, for the end of a refusal.
+        are_logs: see `LabelSearch`.
     """
 
     noun: str
@@ -48,6 +47,7 @@ class ClassFiles:
     find_damage: Callable[[Path], str | None] = lambda _: None
     unsupported: Mapping[str, str] = field(default_factory=dict)
     other_layout: str = ""
+    are_logs: bool = False
 
     @property
     def unreadable(self) -> str:
@@ -69,70 +69,152 @@ class Sorted:
 
 @dataclass(frozen=True)
 class Layout:
-    """The files that are used, whether their folders name the clients, remarks about the other files, and the damaged files."""
+    """The files that are used, whether they have real clients, remarks about the other files, and the damaged files."""
 
     files: list[Sorted]
     has_owners: bool
     remarks: Remarks
     damaged: list[str]
+    #: A sentence that says where the classes are.
+    reason: str
+    #: The tables in which the classes were found.
+    tables: Collection[Path]
 
 
 def find_layout(
-    folder: Path, wanted: ClassFiles, clients: int | None, owner: str | None = None, classes: Classes | None = None
+    folder: Path,
+    wanted: ClassFiles,
+    clients: int | None,
+    owner: str | None = None,
+    classes: Classes | None = None,
+    *,
+    options: LabelOptions | None = None,
 ) -> Layout:
-    """Sort the files: `CLIENT/CLASS/`, or `CLASS/` to be divided among `clients`. Either may be in splits, and have subfolders.
+    """Sort all files below a folder that have the `wanted` endings, as `sort_files` does."""
+    paths, others = _list_files(folder, wanted)
+    return sort_files(folder, paths, others, wanted, clients=clients, owner=owner, classes=classes, options=options)
 
-    With an `owner`, all files are this client's, however many there are, and the task's `classes` show which layout it is.
-    Files that cannot be read are skipped.
+
+def sort_files(
+    folder: Path,
+    paths: Sequence[Path],
+    other_files: Sequence[Path],
+    wanted: ClassFiles,
+    *,
+    clients: int | None,
+    owner: str | None,
+    classes: Classes | None,
+    options: LabelOptions | None,
+) -> Layout:
+    """Sort files by their folders, their names, or a table among the `other_files`. They may be in splits.
+
+    Files without real clients are divided among `clients`. With an `owner`, all are this client's, however many there are. The task's
+    `classes` show which layout it is. Files that cannot be read are skipped.
 
     Raises:
-        DataFileInvalid: the folder has no such files, has a detector's data or unclear splits, or a client has too many files.
+        UsageError: there are no such files, their classes or splits are unclear, they are a detector's, or a client has too many.
     """
     remarks = Remarks()
-    found = _list_files(folder, wanted, remarks)
-    has_splits = any(split is not None for _, split, _ in found)
-    if clients is None and not has_splits and all(len(names) <= 1 for _, _, names in found):
-        clients = _count_default_clients(found)
-    if owner is None:
-        has_owners = not _are_classes(found) or (clients is None and not has_splits)
-    else:
-        has_owners = classes is not None and are_classes_second(folder, {(*names,) for _, _, names in found}, classes)
-    owners = {names[0] for _, _, names in found if len(names) > 1} if has_owners else set()
-    _check_owners(folder, sorted(owners), remarks, are_one=owner is not None)
-    files, ids = [], client_ids(owners, remarks) if clients is None and owner is None else {}
-    for path, split, names in found:
-        if len(names) > has_owners:
-            owner_folder = names[0] if has_owners else ""
-            files.append(Sorted(path, ids.get(names[0], owner or NO_CLIENT), names[has_owners], split, owner_folder))
-        else:
-            remarks.add(f"Skipped {wanted.noun} outside the folders of classes", path.relative_to(folder).as_posix())
-    if len({one.label for one in files}) <= 1 and (boxes := other_format(folder)):  # train/images/ looks like a class
-        raise DataFileInvalid(boxes)
+    found = find_splits(folder, paths, remarks)
+    names = classes.names if classes else ()
+    search = LabelSearch(folder, found, other_files, options or LabelOptions(), names, wanted.are_logs)
+    labelling = search.read_as_told() or _choose_labelling(search, clients, owner, classes)
+    _note_unused(search, labelling, wanted, remarks)
+    owners = sorted({one.client for one in labelling.labels.values()} - {""})
+    if labelling.labels_from == FOLDERS:
+        _check_owners(folder, owners, remarks, are_one=owner is not None)
+    has_owners = bool(owners) and clients is None and owner is None
+    ids = client_ids(owners, remarks) if has_owners else {}
+    files = [
+        Sorted(path, ids.get(own.client, owner or NO_CLIENT), own.label, own.split or split, own.client)
+        for path, split, _ in found
+        if (own := labelling.labels.get(path)) is not None
+    ]
+    has_splits = any(file.split is not None for file in files)
     files, damaged = _skip_damaged(files, wanted, folder, remarks)
     if not files:
+        if found and not damaged and labelling.labels_from != FOLDERS:
+            example = paths[0].relative_to(folder).as_posix()
+            raise DataFileInvalid(
+                f"{folder} has only {wanted.noun} {labelling.lack}, such as {example}: expected {advise_labels_from()}"
+            )
         raise DataFileInvalid(f"{folder}: {_explain_no_files(wanted, remarks, owner)}")
     if classes is not None:
         note_spellings((file.label for file in files), classes, remarks, wanted.noun)
-    files = _in_two_splits(files, folder, remarks) if has_splits else files
+    if has_splits:
+        files = _in_two_splits(files, folder, remarks)
+    if owner is None:
+        if not has_owners:
+            files = _spread_over_clients(files, clients or (CLIENTS if has_splits else _count_default_clients(found)))
+        _check_counts(folder, files, wanted)
+    return Layout(files, has_owners, remarks, damaged, _explain_labels(labelling, [*ids.values()]), labelling.tables)
+
+
+def clients_for_classes(folder: Path, wanted: ClassFiles) -> int | None:
+    """Return a number of clients for folders of classes that have subfolders, too; otherwise None."""
+    found = find_splits(folder, _list_files(folder, wanted)[0], Remarks())
+    if not _are_classes(found) or any(one.split is not None for one in found):
+        return None
+    return _count_default_clients(found) if any(len(one.folders) > 1 for one in found) else None
+
+
+def _choose_labelling(
+    search: LabelSearch, clients: int | None, owner: str | None, classes: Classes | None
+) -> Labelling:
+    """Return the labels of the folders, unless the search finds better ones. Refuse a detector's data."""
+    folder, found = search.folder, search.files
     if owner is not None:
-        return Layout(files, False, remarks, damaged)
-    if clients is not None or not has_owners:
-        files = _spread_over_clients(files, clients or CLIENTS)
+        has_owners = classes is not None and are_classes_second(folder, {(*one.folders,) for one in found}, classes)
+    elif clients is None and not search.are_logs and all(one.split is None for one in found):
+        has_owners = any(len(one.folders) > 1 for one in found)
+    else:
+        has_owners = not _are_classes(found)
+    by_folders = label_by_folders(found, has_owners=has_owners)
+    if search.are_logs or len({one.label for one in by_folders.labels.values()}) > 1:
+        return search.choose(by_folders)
+    has_boxes = not find_formats(folder).keys().isdisjoint(FORMATS)  # train/images/ looks like a class
+    labelling = by_folders if has_boxes else search.choose(by_folders)
+    if labelling is by_folders and (other := other_format(folder)):
+        raise DataFileInvalid(other)
+    return labelling
+
+
+def _note_unused(search: LabelSearch, labelling: Labelling, wanted: ClassFiles, remarks: Remarks) -> None:
+    """Name the files that are of another kind or have no label, and the rows of tables that have no file."""
+    for path in search.other_files:
+        if path not in labelling.tables and path.suffix.lower() not in wanted.endings:
+            remark = wanted.unsupported.get(path.suffix.lower(), f"Skipped files that are not {wanted.noun}")
+            remarks.add(remark, path.relative_to(search.folder).as_posix())
+    for one in search.files:
+        if one.path not in labelling.labels:
+            remarks.add(f"Skipped {wanted.noun} {labelling.lack}", one.path.relative_to(search.folder).as_posix())
+    for path, names in labelling.tables.items():
+        for name in names:
+            remarks.add(f"Skipped rows of {path.name} whose file is not there, or not the only one of its name", name)
+    if search.options.labels_from is None and not labelling.tables:
+        for table in search.tables:
+            remarks.name(
+                f"Tables that list the files, and are not used without {option('label_column')}", table.path.name
+            )
+
+
+def _explain_labels(labelling: Labelling, owners: Sequence[str]) -> str:
+    classes = listed(labelling.list_classes())
+    if labelling.labels_from != FOLDERS:
+        clients = f", and the clients are {listed(owners)}" if owners else ""
+        return f"The classes are {labelling.describe()}{clients}."
+    if owners:
+        return f"The folders are clients ({listed(owners)}), and their subfolders are classes ({classes})."
+    return f"The folders are classes ({classes})."
+
+
+def _check_counts(folder: Path, files: Sequence[Sorted], wanted: ClassFiles) -> None:
     client, count = Counter(one.client for one in files).most_common(1)[0]
     if count > MAX_EXAMPLES:
         raise DataFileInvalid(
             f"{folder}: {f'client {client}' if client else 'the test split'} has too many {wanted.noun}: "
             f"expected at most {MAX_EXAMPLES:,}"
         )
-    return Layout(files, has_owners and clients is None, remarks, damaged)
-
-
-def clients_for_classes(folder: Path, wanted: ClassFiles) -> int | None:
-    """Return a number of clients for a folder with only classes; None if its folders name clients or splits."""
-    found = _list_files(folder, wanted, Remarks())
-    if not _are_classes(found) or any(split is not None for _, split, _ in found):
-        return None
-    return _count_default_clients(found)
 
 
 def _check_owners(folder: Path, owners: Sequence[str], remarks: Remarks, *, are_one: bool) -> None:
@@ -165,88 +247,25 @@ def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -
         return ". ".join([f"no {wanted.noun} are left", *skipped])
     expected = f"CLASS/{wanted.example}: expected one folder per class"
     if owner is None:
-        return f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class"
-    return f"no {wanted.noun} in {expected}{wanted.other_layout}"
+        return f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class; or {advise_labels_from()}"
+    return f"no {wanted.noun} in {expected}{wanted.other_layout}; or {advise_labels_from()}"
 
 
 def _count_default_clients(found: Sequence[Found]) -> int:
     return max(1, min(CLIENTS, len(found) // 2))
 
 
-def _list_files(folder: Path, wanted: ClassFiles, remarks: Remarks) -> list[Found]:
-    """Return the files, each with its split and the names of its other folders."""
-    places: dict[Path, Place] = {}
-    for path in files_below(folder):
-        if path.suffix.lower() in wanted.endings:
-            places[path] = path.relative_to(folder).parts[:-1]
-        else:
-            remarks.add(
-                wanted.unsupported.get(path.suffix.lower(), f"Skipped files that are not {wanted.noun}"),
-                path.relative_to(folder).as_posix(),
-            )
-    splits = _splits(folder, {*places.values()}, remarks)
-    for place, known in sorted(splits.items()):
-        if place[-1].lower() not in SPLIT_NAMES:
-            remarks.name("Folders that are splits", f"{place[-1]} ({known})")
-    # Unpacking an archive often repeats its name: test_set/test_set/cats.
-    repeated = {place[:1] for place in places.values()} - {
-        place[:1] for place in places.values() if len(place) <= SPLIT_DEPTH or place[0] != place[1]
-    }
-    found: list[Found] = []
-    for path, names in places.items():
-        at = next((at for at in range(min(SPLIT_DEPTH, len(names))) if names[: at + 1] in splits), None)
-        split = None if at is None else splits[names[: at + 1]]
-        of_split = (0, 1) if at == 0 and names[:1] in repeated else (at,)
-        found.append((path, split, [name for depth, name in enumerate(names) if depth not in of_split]))
-    return found
+def _list_files(folder: Path, wanted: ClassFiles) -> tuple[list[Path], list[Path]]:
+    """Return the files with the wanted endings, and the others."""
+    every = [*files_below(folder)]
+    paths = [path for path in every if path.suffix.lower() in wanted.endings]
+    return paths, [path for path in every if path.suffix.lower() not in wanted.endings]
 
 
 def _are_classes(found: Sequence[Found]) -> bool:
     """Return whether each first folder has files of its own, as that of a class has."""
     with_files = {plain(names[0]) for _, _, names in found if len(names) == 1}
     return all(plain(names[0]) in with_files for _, _, names in found if names)
-
-
-def _splits(folder: Path, places: set[Place], remarks: Remarks) -> dict[Place, Split]:
-    """Return the folders that are splits, among those above the files in `places`. A folder is one only if its siblings are, too.
-
-    Raises:
-        DataFileInvalid: a folder has the name and the form of a split, but not all of its siblings are splits.
-    """
-    inside = defaultdict[Place, set[str]](set)
-    for place in places:
-        for depth, name in enumerate(place):
-            inside[place[:depth]].add(name)
-    for depth in range(SPLIT_DEPTH):
-        groups = {above: names for above, names in sorted(inside.items()) if len(above) == depth}
-        like_splits = {
-            above: splits_among_classes(names, have_subfolders=all((*above, name) not in places for name in names))
-            for above, names in groups.items()
-        }
-        others = {above: names for above, names in groups.items() if names != {*like_splits[above]}}
-        for above, names in others.items():
-            named = sorted(like_splits[above])
-            below = {plain(one) for name in named for one in inside.get((*above, name), set()) - {name}}
-            if len({*like_splits[above].values()}) > 1 or not below.isdisjoint(map(plain, names)):
-                raise DataFileInvalid(
-                    f"{folder.joinpath(*above)}: {listed(named)} may be splits, but not {listed(sorted(names - {*named}))}: {SPLIT_OR_NOT}"
-                )
-            for name in named:
-                remarks.name("Not splits, because the folders next to them are not", "/".join((*above, name)))
-        # An only folder is a class if others have it among their classes, or if it has files where classes are.
-        classes = {plain(name) for names in others.values() for name in names}
-        has_several = any(len(names) > 1 for above, names in groups.items() if above not in others)
-        splits = {
-            (*above, name): like_splits[above][name]
-            for above, names in groups.items()
-            for name in names
-            if above not in others
-            and plain(name) not in classes
-            and (has_several or (*above, name) not in places or (depth and not others))
-        }
-        if splits:
-            return splits
-    return {}
 
 
 def _in_two_splits(files: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:

@@ -85,9 +85,14 @@ def open_named_data(
         tables=_table_options(options),
         classes=parse_classes(options),
         images=_images_of_coco(path, options) if name == "coco" else None,
-        input_options={one: str(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
+        input_options={one: _format_input(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
     )
     return Folder(path, chosen, frames)
+
+
+def _format_input(value: object) -> str:
+    """Return the value of an option for a kind of input as the command line has it."""
+    return ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
 
 
 def _find_path(options: "DataOptions") -> tuple[str, Path]:

@@ -51,7 +51,9 @@ def find_class_growth(task: Task, folder: Folder, files: ClassFiles) -> Growth:
     """Return the new classes among folders of classes."""
     if task.kind != "classification":
         return Growth()
-    layout = find_layout(folder.path, files, folder.options.clients)
+    layout = find_layout(
+        folder.path, files, folder.options.clients, classes=Classes(task.labels), options=folder.options.labels
+    )
     return _compare_labels(task, Counter(one.label for one in layout.files))
 
 

@@ -20,6 +20,7 @@ from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format,
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.kinds import load_source_module
+from edgetrain.datasets.labels.base import LabelOptions
 from edgetrain.datasets.sources import MAX_EXAMPLES, ClientSource
 from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
 BOXES: Final[Mapping[str, Format]] = {"coco": COCO, "voc": VOC, "yolo": YOLO}
 #: Dimensions of an image: height, width, colours.
 IMAGE: Final = 3
-#: Images whose names are searched in the beginning of a table.
+#: Files whose names are searched in the beginning of a table.
 SEARCHED: Final = 1_000
 
 
@@ -71,6 +72,11 @@ class FolderOptions:
     #: The columns that a task leaves out on purpose.
     known_columns: tuple[str, ...] = ()
 
+    @property
+    def labels(self) -> LabelOptions:
+        """What the options say about the classes of whole files."""
+        return LabelOptions(self.input_options.get("labels_from"), self.tables.label_column, self.tables.client_column)
+
 
 def open_folder(path: Path, options: FolderOptions | None = None) -> "Folder":
     """Open a folder with all that is below it, or a single file.
@@ -87,7 +93,7 @@ class Folder:
     """The result of `open_folder`, or DataFrames in place of its tables. Messages name options in the words of `option_words`."""
 
     def __init__(self, path: Path, options: FolderOptions, frames: Mapping[str, Any] | None = None) -> None:
-        self.path, self.options, self._frames = path, options, frames
+        self.path, self.options, self.frames = path, options, frames
 
     # --- what it holds
 
@@ -102,7 +108,8 @@ class Folder:
             return [self.options.format]
         if task is not None and task.kind == "detection":
             return self._boxes
-        endings, declared = {path.suffix.lower() for path in self.files}, task and find_declared_kind(task)
+        endings = {path.suffix.lower() for path in self.files}
+        declared = None if task is None else find_declared_kind(task)
         tables = endings.intersection(ENDINGS)
         # Kinds that the evidence below does not cover are recognised by their endings.
         further = [kind for kind in KINDS if not kind.is_baseline and endings.intersection(kind.endings) - tables]
@@ -111,18 +118,26 @@ class Folder:
         arrays = [path for path in self.files if path.suffix.lower() == NPZ]
         takes_images = task is None or (len(task.x.shape) == IMAGE and task.kind == "classification")
         images = self.image_files if takes_images else []
+        if images and declared is not None and declared.formats[0].name == "images" and not arrays:
+            return ["images"]
         boxes = self._boxes if task is None and (images or (self.path.is_file() and not tables)) else []
+        labelled = {"images": images}
+        for kind in further if declared is None else ():
+            labelled[kind.formats[0].name] = [path for path in self.files if path.suffix.lower() in kind.endings]
         likely: list[tuple[str, object]] = [
             ("npz", any(map(_may_have_examples, arrays))),
             *((name, True) for name in boxes),
             ("leaf", self.options.owner is None and any(map(self._is_of_leaf, self.files))),
             ("images", self._are_in_classes(images, task)),
+            *((name, True) for name, files in labelled.items() if tables and self._lists_files(files)),
             ("csv", tables - {".txt"} or (self.path.is_file() and not (arrays or images or further))),
             *((kind.formats[0].name, True) for kind in further),
         ]
         # A text file may be a README, and an image a plot. If there is nothing else, their readers say what is wrong.
         others: list[tuple[str, object]] = [("npz", arrays), ("csv", tables), ("images", images)]
-        return [name for name, found in likely if found] or [name for name, found in others if found][:1]
+        return [*dict.fromkeys(name for name, found in likely if found)] or [name for name, found in others if found][
+            :1
+        ]
 
     def format(self, task: Task | None = None) -> str:
         """Return the format in which the data are read for a task, or for one that is generated from them.
@@ -142,7 +157,7 @@ class Folder:
             )
         if not found:
             raise self.without_data(task)
-        if task is None and found[:2] == ["images", "csv"] and not self._lists_its_images():
+        if task is None and found[:2] == ["images", "csv"] and not self._lists_files(self.image_files):
             raise DataFileInvalid(
                 f"{self.path} has both tables and images in folders, and no task says which are the data: expected "
                 f"{option('csv')} or {option('images')}, in Python as in data=edgetrain.DataOptions(images=...)"
@@ -208,7 +223,7 @@ class Folder:
         Raises:
             DataFileInvalid: see `ClientFolder`.
         """
-        return ArrayFiles(self._refuse_unused_test(ClientFolder(self.path, (NPZ,), self.options.owner)))
+        return ArrayFiles(self.refuse_unused_test(ClientFolder(self.path, (NPZ,), self.options.owner)))
 
     @cached_property
     def tables(self) -> Tables:
@@ -218,7 +233,7 @@ class Folder:
             DataFileInvalid: see `ClientFolder`.
         """
         options = self.options
-        files = self._frames or self._refuse_unused_test(ClientFolder(self.path, ENDINGS, options.owner))
+        files = self.frames or self.refuse_unused_test(ClientFolder(self.path, ENDINGS, options.owner))
         return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":
@@ -240,7 +255,7 @@ class Folder:
             return VocFolder(self.path, clients, classes, encoding, most)
         return YoloFolder(self.path, clients, classes, encoding, most, has_owner=options.owner is not None)
 
-    def _refuse_unused_test(self, files: ClientFolder) -> ClientFolder:
+    def refuse_unused_test(self, files: ClientFolder) -> ClientFolder:
         """Refuse files that are a test set if another one would be drawn."""
         if files.tests and self.options.hold_out.share:
             raise DataFileInvalid(f"{self.path}: {files.tests[0]} {LIKE_A_TEST_SET}")
@@ -273,10 +288,10 @@ class Folder:
         names = path.relative_to(self.path).as_posix().lower().split("/")
         return path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
 
-    def _lists_its_images(self) -> bool:
-        """Return whether a table has the name of an image, so that it is only an index of the images."""
-        names = {path.name.encode(errors="replace") for path in self.image_files[:SEARCHED]}
-        for path in self.files:
+    def _lists_files(self, files: list[Path]) -> bool:
+        """Return whether a table has the name of one of these files, so that it is only their index."""
+        names = {path.name.encode(errors="replace") for path in files[:SEARCHED]}
+        for path in self.files if names else ():
             if path.suffix.lower() in ENDINGS:
                 with path.open("rb") as opened:
                     beginning = opened.read(LOOKED_AT)

@@ -25,7 +25,7 @@ WITHOUT_FILES: Final = {
     "generate": (),
 }
 #: Options that say how labelled files are read for an existing model.
-MEASURING: Final = ("label_column", "client_column", *READING, "time_column", "rate")
+MEASURING: Final = ("labels_from", "label_column", "client_column", *READING, "time_column", "rate")
 #: Options that say how the input of a prediction is read.
 PREDICTING: Final = (*READING, "time_column", "rate")
 OF_THE_TASKS_OWN: Final = {"clients", "alpha"}
@@ -133,6 +133,15 @@ class DataOptions:
             "out 0.2 by default.",
             flags=("--data", "--files"),
             metavar="DIR",
+        ),
+    ] = None
+    labels_from: Annotated[
+        str | None,
+        Option(
+            FOLDERS,
+            "Where the class of each image, sound or log is: `folders`, `names`, a table that lists the files, or a pattern for "
+            "their paths, such as `{class}_{client}_*` or `*{walk,run}*` (default: detected).",
+            metavar="PLACE",
         ),
     ] = None
     leaf: Annotated[
@@ -291,6 +300,14 @@ class DataOptions:
     time_column: Annotated[
         str | None, Option(RECORDINGS, "The column with the times of logs (default: detected).", metavar="NAME")
     ] = None
+    sensors: Annotated[
+        str | Sequence[str] | None,
+        Option(
+            RECORDINGS,
+            "For a new task: the sensors that make one log, as its files or a column name them; or `none` (default: detected).",
+            metavar="A,B,...",
+        ),
+    ] = None
     public_test: Annotated[
         Path | str | None,
         Option(
@@ -421,7 +438,7 @@ def format_options(options: DataOptions, *, with_paths: bool = False) -> list[st
                 f"{column}={own if isinstance(own, str) else separator.join(map(_quote_name, own))}"
                 for column, own in value.items()
             ]
-        elif name in ("classes", "test_clients") and not isinstance(value, str | float):
+        elif name in ("classes", "test_clients", "sensors") and not isinstance(value, str | float):
             value = ",".join(map(_quote_name if name == "classes" else str, value))
         for one in value if isinstance(value, list | tuple) else [value]:
             words += (
@@ -462,7 +479,8 @@ def detect_format(options: DataOptions, task: Callable[[], "Task | None"]) -> Da
     folder = open_folder(path)
     name = folder.format(task() if len(folder.formats()) != 1 else None)
     kind = list_readers(name)[0]
-    if options.clients is None and name == kind.formats[0].name:
+    has_layout = not {"clients", "labels_from", "label_column", "client_column"}.isdisjoint(options.given())
+    if not has_layout and name == kind.formats[0].name:
         source = load_source_module(kind)
         if hasattr(source, "FILES"):
             options = replace(options, clients=clients_for_classes(path, source.FILES))

@@ -21,7 +21,7 @@ def parse_classes(options: "DataOptions") -> tuple[str, ...]:
     Raises:
         UsageError: a name is empty, or is there twice.
     """
-    return () if options.classes is None else _names("--classes", options.classes)
+    return () if options.classes is None else parse_names("--classes", options.classes)
 
 
 def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
@@ -31,7 +31,7 @@ def list_text_columns(options: "DataOptions") -> tuple[str, ...]:
         UsageError: a name is empty or there twice, or another option gives its column another role.
     """
     given = list_texts(options.text_column)
-    names = _names("--text-column", given) if given else ()
+    names = parse_names("--text-column", given) if given else ()
     for role in ("label_column", "client_column", "ignore_column", "keep_column"):
         for name in names:
             if plain(name) in map(plain, list_texts(getattr(options, role))):
@@ -55,10 +55,10 @@ def parse_public_values(options: "DataOptions") -> PublicValues | None:
         return None
     bounds = [(name, _bounds(name, given)) for name, given in _by_column("--bounds", options.bounds, "age=18:90")]
     categories = [
-        (name, _names(f"--categories {name}", given))
+        (name, parse_names(f"--categories {name}", given))
         for name, given in _by_column("--categories", options.categories, "size=S,M,L")
     ]
-    _names(
+    parse_names(
         "--text-column, --bounds and --categories" if texts else "--bounds and --categories",
         [*(name for name, _ in (*bounds, *categories)), *texts],
     )
@@ -90,7 +90,8 @@ def _bounds(name: str, given: Any) -> Bounds:
     )
 
 
-def _names(option: str, given: Any) -> tuple[str, ...]:
+def parse_names(option: str, given: Any) -> tuple[str, ...]:
+    """Return the names in an option's list, or between its commas. Raises `UsageError` if one is empty or repeated."""
     parts = next(csv.reader([given.replace("\n", " ")], skipinitialspace=True), []) if isinstance(given, str) else given
     names = tuple(str(part).strip() for part in parts) if isinstance(parts, list | tuple) else ()
     if not names or not all(names):

@@ -17,6 +17,9 @@ if TYPE_CHECKING:
 
 #: The data options for one folder per class.
 CLASS_FOLDER_OPTIONS: Final = (*TEST_OPTIONS, "clients", "classes")
+#: The settings that say where the classes of files are, and the data options for such files.
+LABEL_SETTINGS: Final = ("labels_from", "label_column")
+LABELLED_FILE_OPTIONS: Final = (*CLASS_FOLDER_OPTIONS, *LABEL_SETTINGS, "client_column")
 ARRAY_SUMMARIES: Final = "edgetrain.inputs.arrays.summaries"
 
 
@@ -38,6 +41,10 @@ class InputSettings(Contract):
     def shape(self) -> tuple[int, ...] | None:
         """The shape of an example; None if the model decides it."""
         return None
+
+    def list_features(self) -> tuple[str, ...]:
+        """Return the features that clients need for these settings, besides that of the kind."""
+        return ()
 
     def explain_misfit(self, shape: tuple[int, ...]) -> str | None:
         """Return which input is expected, if a model with this input shape cannot take the examples; otherwise None."""

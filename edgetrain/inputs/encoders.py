@@ -10,6 +10,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.option_words import Words
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.inputs.arrays.examples import checked_inputs
@@ -76,9 +77,9 @@ class EncodedInputs:
 
 @dataclass(frozen=True)
 class Recording:
-    """A file, its bytes or its rows, which give any number of examples."""
+    """A file, its bytes, its rows, or a file for each sensor, which give any number of examples."""
 
-    content: Path | bytes | Table
+    content: Path | bytes | Table | Mapping[str, Path]
     origin: InputOrigin
 
 
@@ -104,6 +105,8 @@ class TableFile:
 
 
 Inputs = Table | TableFile | Array | Sequence[ImageLike] | Recordings | EncodedInputs
+#: An input after the name of its file.
+NamedInputs = tuple[str, Inputs]
 
 
 class InputEncoder:
@@ -126,6 +129,10 @@ class InputEncoder:
     def open_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Do the same as `read_file`, but leave as much as possible to `encode`, which then needs bounded memory."""
         return self.read_file(path, origin)
+
+    def join_files(self, read: Sequence[NamedInputs], _remarks: Remarks, /) -> Sequence[NamedInputs]:
+        """Return the inputs of several files, with those that belong together as one. The remarks get those that are left out."""
+        return read
 
     def read_body(self, _body: bytes, media_type: str, _origin: InputOrigin, /) -> Inputs:
         """Return the input in a request's body that is not an array, JSON or an image."""

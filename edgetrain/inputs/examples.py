@@ -39,8 +39,8 @@ class InputOrigin:
 class EncodeModule(Protocol):
     """A kind's `encode.py`. Endpoints run it, so it imports nothing of `datasets`, `tasks` or `sdk`.
 
-    If its files are tables, it also has `encode_table(settings, table, origin)`. A kind whose instances are not recordings has a class
-    `Encoder` in place of these functions (`edgetrain.inputs.encoders`).
+    If its files are tables, it also has `encode_table`, and for recordings of several files `group_recordings` and `encode_files`.
+    A kind whose instances are not recordings has a class `Encoder` in place of these functions (`edgetrain.inputs.encoders`).
     """
 
     def encode_file(self, settings: Any, file: BinaryIO, origin: InputOrigin, /) -> Iterator[ExampleBatch]:

@@ -9,6 +9,7 @@ from edgetrain.common.text.option_groups import INPUT_OPTIONS
 from edgetrain.common.text.option_words import Words, as_flag
 from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.datasets.holdout.train_test_split import HoldOut, StableHoldOut
+from edgetrain.datasets.logs.opening import open_without_task
 from edgetrain.datasets.one_client import ClientExamples, for_the_owner, make_reader_task, read_client
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.own_reading import read_own
@@ -161,4 +162,4 @@ def open_tables(path: Path, options: SiteData, client: str) -> Tables:
     """
     folder = open_owner_folder(path, options, client)
     _check_parquet(folder)
-    return folder.tables
+    return open_without_task(folder)

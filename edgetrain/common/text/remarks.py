@@ -23,9 +23,13 @@ class Remarks:
         """Add a name to a remark that has no number."""
         self._names.setdefault(remark, {})[name if name.isprintable() else repr(name)] = None
 
-    def drop(self, remark: str) -> None:
-        """Remove a remark, if it was made."""
-        self._names.pop(remark, None)
+    def drop(self, remark: str, name: str | None = None) -> None:
+        """Remove a remark, if it was made; or only one name of a remark that has no number."""
+        names = self._names.get(remark, {})
+        if name is not None:
+            names.pop(name, None)
+        if name is None or not names:
+            self._names.pop(remark, None)
 
     def sentences(self) -> list[str]:
         """Return the remarks in the order in which they first occurred, each with all its names."""

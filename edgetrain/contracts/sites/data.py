@@ -36,6 +36,9 @@ class SiteData(Contract):
         description="What decides an example's set: its input or its person; or its position, which new examples change.",
     )
     label_column: Text | None = optional("The label column of tables. Default: the task's.")
+    labels_from: str | None = optional(
+        "Where the class of each image, sound or log is: folders, names, a table, or a pattern. Default: detected."
+    )
     person_column: Text | None = optional(
         "The column that says whose row it is. It is neither used nor described, and the rules then count people.",
         min_length=1,

@@ -40,6 +40,24 @@ NPZ: Final = ".npz"
 ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT)
 
 
+def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, remarks: Remarks) -> dict[str, Path]:
+    """Return the files with these endings by their paths in a folder, or a single file. The remarks get the others.
+
+    Raises:
+        DataFileInvalid: there are none.
+    """
+    if folder.is_file():
+        return {folder.name: folder}
+    every = {path.relative_to(folder).as_posix(): path for path in files_below(folder)}
+    files = {name: path for name, path in every.items() if path.suffix.lower() in endings}
+    if not files:
+        wanted = "one file per client" if owner is None else "at least one such file"
+        raise DataFileInvalid(f"{folder} has no {' or '.join(f'*{end}' for end in endings)}: expected {wanted}")
+    for name in sorted(every.keys() - files.keys()):
+        remarks.name(f"Skipped, because the files of clients end in {' or '.join(endings)}", name)
+    return files
+
+
 class ClientFolder:
     """The `files` below a folder with their `hashes` and `clients`, each by a key: its client if it is named after one, or else its path.
 
@@ -47,22 +65,27 @@ class ClientFolder:
     `owner`, all files are this client's, except the `tests`: those of a test or validation split.
     """
 
-    def __init__(self, folder: Path, endings: Sequence[str], owner: str | None = None) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        endings: Sequence[str],
+        owner: str | None = None,
+        listing: tuple[Mapping[str, Path], Remarks] | None = None,
+    ) -> None:
         """List the files with these endings, and read their hashes. `folder` may be a single file.
+
+        A caller that has chosen the files passes a `listing`: these files by their names, and remarks about the others.
 
         Raises:
             DataFileInvalid: there are none, one is empty, or the names do not show their clients.
         """
-        top, every = (folder.parent, [folder]) if folder.is_file() else (folder, [*files_below(folder)])
-        names = {path: path.relative_to(top).as_posix() for path in every}
-        files = {names[path]: path for path in every if path == folder or path.suffix.lower() in endings}
-        if not files:
-            wanted = "one file per client" if owner is None else "at least one such file"
-            raise DataFileInvalid(f"{folder} has no {' or '.join(f'*{end}' for end in endings)}: expected {wanted}")
-        self._remarks = Remarks()
-        for name in sorted({*names.values()} - {*files}):
-            self._remarks.name(f"Skipped, because the files of clients end in {' or '.join(endings)}", name)
-        hashes = {name: _sha256(path) for name, path in files.items()}
+        if listing is None:
+            self._remarks = Remarks()
+            files = list_client_files(folder, endings, owner, self._remarks)
+        else:
+            self._remarks = deepcopy(listing[1])
+            files = dict(listing[0])
+        hashes = {name: hash_file(path) for name, path in files.items()}
         for name in sorted(find_copies(hashes)):
             self._remarks.name("Skipped, because they are copies of other files", name)
             del files[name]
@@ -256,7 +279,8 @@ def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
     return tests
 
 
-def _sha256(path: Path) -> str:
+def hash_file(path: Path) -> str:
+    """Return a file's SHA-256, or raise `DataFileInvalid` if it is empty."""
     if not path.stat().st_size:
         raise DataFileInvalid(f"{path} is empty: expected a client's examples")
     with path.open("rb") as opened:

@@ -11,6 +11,7 @@ from edgetrain.datasets.audio import survey
 from edgetrain.datasets.audio.source import FILES, count_samples
 from edgetrain.datasets.class_layout import find_layout
 from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.labels.choosing import advise_labels_from
 from edgetrain.datasets.proposals import (
     CLASS_METRICS,
     OF_CLIENTS,
@@ -77,17 +78,19 @@ def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[P
         if len(request.classes) <= 1:
             raise UsageError("a task for sound needs at least two classes, as in --classes yes,no,background")
         return request.classes, {}, [f"The classes are those of --classes ({listed(request.classes)})."]
-    layout = find_layout(request.folder.path, FILES, request.options.clients)
+    layout = find_layout(request.folder.path, FILES, request.options.clients, options=request.folder.options.labels)
     labels, files = merge_spellings(one.label for one in layout.files), defaultdict[str, list[Path]](list)
     if len(labels) == 1:
-        lack = f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background"
+        lack = (
+            f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background; or "
+            f"{advise_labels_from()}"
+        )
         raise UsageError(". ".join([lack, *layout.remarks.sentences()]))
     for one in layout.files:
         if one.split is not Split.TEST:
             files[plain(one.label)].append(one.path)
-    folders = "clients, and their subfolders are classes" if layout.has_owners else "classes"
     sample = {name: survey.sample_files(paths) for name, paths in files.items()}
-    return labels, sample, [f"The folders are {folders} ({listed(labels)})."]
+    return labels, sample, [layout.reason]
 
 
 def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool) -> Sound:

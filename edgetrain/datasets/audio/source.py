@@ -56,7 +56,7 @@ def count_samples(name: str, duration: object) -> int:
 
 
 class SoundFolders(ClassFolders):
-    """Clips and longer recordings, whose folder's name is their class."""
+    """Clips and longer recordings, each of one class."""
 
     kind: ClassVar[str] = "audio"
     files: ClassVar[ClassFiles] = FILES
@@ -94,7 +94,7 @@ class SoundFolders(ClassFolders):
                     )
         if len(examples) > 1:
             remarks.add(
-                "Long recordings, in which every window gets the folder's class", f"{path.parent.name}/{path.name}"
+                "Long recordings, in which every window gets the file's class", f"{path.parent.name}/{path.name}"
             )
         if not is_training or not settings.copies:
             return np.stack(examples)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.class_layout import find_layout
@@ -18,6 +19,8 @@ from edgetrain.datasets.images.task_files import (
     small_image_task_source,
 )
 from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.labels.base import LabelOptions
+from edgetrain.datasets.labels.choosing import advise_labels_from
 from edgetrain.datasets.proposals import OF_CLIENTS
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
@@ -42,12 +45,25 @@ def propose_task(request: TaskRequest) -> Proposal:
     if (folder := request.folder) is None:
         return Proposal(*propose_from_classes(request.classes, request.model, request.say))
     return Proposal(
-        *propose_from_folder(folder.path, folder.options.clients, request.classes, request.model, request.say)
+        *propose_from_folder(
+            folder.path,
+            folder.options.clients,
+            request.classes,
+            request.model,
+            request.say,
+            options=folder.options.labels,
+        )
     )
 
 
 def propose_from_folder(
-    folder: Path, clients: int | None, classes: tuple[str, ...], model: str | None, say: Say
+    folder: Path,
+    clients: int | None,
+    classes: tuple[str, ...],
+    model: str | None,
+    say: Say,
+    *,
+    options: LabelOptions | None = None,
 ) -> tuple[str, list[str]]:
     """Return the source of a task for images in folders of classes, and the reasons for its settings.
 
@@ -58,7 +74,7 @@ def propose_from_folder(
         DataFileInvalid: the folder has another layout, or too few images that can be read.
     """
     _check_network(model)
-    layout = find_layout(folder, IMAGE_FILES, clients)
+    layout = find_layout(folder, IMAGE_FILES, clients, classes=Classes(classes) if classes else None, options=options)
     survey = survey_images(image.path for image in layout.files)
     suitable, why = choose_network(survey)
     if classes:
@@ -66,18 +82,16 @@ def propose_from_folder(
         advice = [f"--model {SMALL} may suit them better, because {why}."] if suitable == SMALL and not model else []
         return source, [*reasons, *advice]
     labels = merge_spellings(image.label for image in layout.files)
-    owners = sorted({image.client for image in layout.files})
     if len(labels) == 1:
-        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes"
+        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes; or {advise_labels_from()}"
         raise DataFileInvalid(". ".join([lack, *layout.remarks.sentences()]))
-    folders = f"clients ({listed(owners)}), and their subfolders are classes" if layout.has_owners else "classes"
     network, reasons = _settle_network(model, suitable, why, say)
     largest = max(Counter(one.client for one in layout.files if one.split is not Split.TEST).values(), default=0)
     side = choose_pretrained_side(network, largest)
     if network != SMALL and side != choose_pretrained_side(network):
         reasons.append(f"Images are scaled to only {side} pixels, so that a client's {largest:,} fit into its memory.")
     source = _write_source(labels, OF_CLIENTS, survey.measure_pixel_range(), network, side)
-    return source, [f"The folders are {folders} ({listed(labels)}).", *reasons]
+    return source, [layout.reason, *reasons]
 
 
 def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) -> tuple[str, list[str]]:

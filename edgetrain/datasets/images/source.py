@@ -8,6 +8,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.datasets.class_layout import find_layout
 from edgetrain.datasets.growth import Growth, find_class_growth, merge_counts
 from edgetrain.datasets.images.class_folders import IMAGE_FILES, ImageClassFolders
+from edgetrain.datasets.labels.base import UnclearLabels
 from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.datasets.splits import Split
@@ -48,6 +49,9 @@ def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int
     """Return the number of an owner's training images, and `tell` what was skipped."""
     if folder.formats()[0] in BOXES:  # which of them have annotations depends on the task's classes
         return max(1, len(folder.image_files))
-    layout = find_layout(folder.path, FILES, None, folder.options.owner)
+    try:
+        layout = find_layout(folder.path, FILES, None, folder.options.owner, options=folder.options.labels)
+    except UnclearLabels:  # the task's classes will decide
+        return len(folder.image_files)
     tell(layout.remarks.sentences())
     return sum(image.split is not Split.TEST for image in layout.files)

@@ -70,7 +70,7 @@ def _order_pieces(
     """Yield the rows in rising order, with their labels after their values."""
     timeline = None
     for seconds, values, labels in pieces:
-        timeline = timeline or Timeline(settings.rate, settings.max_gap, values.shape[1] + labels.shape[1])
+        timeline = timeline or Timeline(settings, labels.shape[1])
         yield from timeline.feed(seconds, np.hstack([values, labels]))
     if timeline is not None:
         yield timeline.finish()
@@ -153,6 +153,15 @@ class _Stretch:
             self._starts.append(start)
         rows = self._first_row + np.searchsorted(self._times, starts[is_kept, None] + self._extent)
         return LabelledWindows(x[is_kept], y[is_kept], np.array(overlaps, np.int64), rows)
+
+
+def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> None:
+    """Give the rows of each sensor that has no labels at all those of the row before them. `order` sorts the rows by time."""
+    has_own = np.ones(len(labels), np.bool_)
+    for rows in by_sensor:
+        has_own[rows] = not np.isnan(labels[rows]).all()
+    if not has_own.all() and len(sources := order[has_own[order]]):
+        labels[order] = labels[sources[np.maximum(has_own[order].cumsum() - 1, 0)]]
 
 
 def estimate_windows(settings: Windows, seconds: Array, labels: Array, *, are_classes: bool) -> int:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from copy import copy
 from dataclasses import replace
+from itertools import islice
 from typing import Final
 
 from edgetrain import limits
@@ -10,9 +11,13 @@ from edgetrain.common.options import list_texts
 from edgetrain.common.text.durations import parse_duration
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.kinds import Proposal, TaskRequest
-from edgetrain.datasets.logs.survey import TEMPERATURE, Clock, survey_clock
+from edgetrain.datasets.logs.files import Logs
+from edgetrain.datasets.logs.opening import open_new_logs
+from edgetrain.datasets.logs.sensors import parse_sensors
+from edgetrain.datasets.logs.survey import Clock, find_slow_channels, survey_clock
 from edgetrain.datasets.options import DataOptions, Learned
 from edgetrain.datasets.proposals import (
     LABEL_RESCALING,
@@ -26,14 +31,17 @@ from edgetrain.datasets.proposals import (
     quote_text,
 )
 from edgetrain.datasets.public_values import parse_public_values
-from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
+from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.times import TEMPERATURE
 from edgetrain.inputs.logs.units import parse_rate
+from edgetrain.inputs.tables.cells import quote_cell
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
 from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.labels import USUAL
 from edgetrain.inputs.tables.survey import explain_left_out
 
 LINEAR, SMALL = "linear", "small"
@@ -61,7 +69,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     if options.window is None:
         raise UsageError("a task for logs needs --window, such as --window 2.56s")
     window, rate = parse_duration(options.window, option("window")), parse_rate(options.rate)
-    tables = None if request.folder is None else request.folder.tables.view_as_logs()
+    tables = None if request.folder is None else open_new_logs(request.folder)
     if public is not None and rate is not None:
         origin = TaskOrigin(kind="public", given=public.checksum)
         clock, survey = _describe_logs(tables, options, public, window, rate)
@@ -72,11 +80,23 @@ def propose_task(request: TaskRequest) -> Proposal:
     else:
         origin, clock = OF_CLIENTS, survey_clock(tables, window, rate, options.time_column)
         _count_samples(options, clock.rate)  # a refusal need not wait for the survey
-        survey = survey_tables(_hide_clock(tables, clock), Learned(options.learn).value if options.learn else None)
-    channels, left_out = _choose_channels(survey.columns, public.bounds if public else list_texts(options.keep_column))
-    settings = _make_settings(options, clock, channels, survey.columns)
+        if tables.label_reason and options.learn == "numbers":
+            raise UsageError("--learn numbers needs a column of the logs: expected --label-column with its name")
+        learn = "classes" if tables.label_reason else options.learn
+        survey = survey_tables(_hide_clock(tables, clock), Learned(learn).value if learn else None)
+    channels, left_out = _choose_channels(
+        tables, survey.columns, public.bounds if public else list_texts(options.keep_column)
+    )
+    sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
+    settings = _make_settings(options, clock, channels, survey.columns, sensors)
+    if tables is not None and public is None:
+        settings = settings.model_copy(update={"slow_channels": find_slow_channels(tables, settings)})
+    if tables is not None and options.label_column is None:
+        survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
+    label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
     reasons = [
-        *explain_settings(survey, can_learn=public is None, can_keep=public is None),
+        *([tables.label_reason] if tables is not None and tables.label_reason else [label, content]),
+        *others,
         *(f"The column {name} is left out, because {reason}." for name, reason in left_out.items()),
         *_explain_windows(settings),
         f"The model is {model}, {DESCRIPTIONS[model]}.",
@@ -87,7 +107,7 @@ def propose_task(request: TaskRequest) -> Proposal:
 
 
 def _describe_logs(
-    tables: Tables | None, options: DataOptions, public: PublicValues, window: float, rate: float
+    tables: Logs | None, options: DataOptions, public: PublicValues, window: float, rate: float
 ) -> tuple[Clock, TableSurvey]:
     """Return what follows from the public values, and from the names of the logs' columns if there are logs."""
     if options.learn or options.keep_column:
@@ -100,27 +120,38 @@ def _describe_logs(
     return clock, describe_tables(_hide_clock(tables, clock), public)
 
 
-def _hide_clock(tables: Tables, clock: Clock) -> Tables:
-    """Return the same tables, in which a survey ignores the clock."""
-    hidden = copy(tables)
-    tables.forget()
+def _hide_clock(logs: Logs, clock: Clock) -> Logs:
+    """Return the same logs, in which a survey ignores the clock and the sensors' names."""
+    ignored = [*logs.options.ignored]
     if clock.column is not None:
-        hidden.options = replace(tables.options, ignored=(*tables.options.ignored, clock.column))
+        ignored.append(clock.column)
+    if logs.sensors.names:
+        ignored.append(logs.sensors.column)
+    hidden = copy(logs)
+    hidden.options = replace(logs.options, ignored=tuple(ignored))
     return hidden
 
 
-def _choose_channels(columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
+def _choose_channels(logs: Logs | None, columns: Columns, wanted: Iterable[str]) -> tuple[list[Number], dict[str, str]]:
     """Return the channels among a table's inputs, and why each other one is none. The user has named the `wanted` ones."""
     channels, left_out, kept = [], {}, {TEMPERATURE, *map(plain, wanted)}
     for column in columns.columns:
         name = plain(column.name)
         if not isinstance(column, Number) or column.unit:
-            left_out[column.name] = "a channel has plain numbers"
+            left_out[column.name] = "a channel has plain numbers" + _show_word(logs, column.name)
         elif NAME.fullmatch(name) and name not in kept:
             left_out[column.name] = explain_left_out(column.name, IS_CLOCK)
         else:
             channels.append(column)
     return channels, left_out
+
+
+def _show_word(logs: Logs | None, column: str) -> str:
+    """Return the end of a sentence with a cell of the first log that is no number."""
+    for _, log in () if logs is None else islice(logs.read(logs.options.reading, Remarks()), 1):
+        if (place := log.find(column)) is not None and (words := log.numbers(place).words).any():
+            return f", and it has cells such as {quote_cell(log.columns[place][int(words.argmax())])}"
+    return ""
 
 
 def _count_samples(options: DataOptions, rate: float) -> tuple[int, int]:
@@ -143,7 +174,9 @@ def _count_samples(options: DataOptions, rate: float) -> tuple[int, int]:
     return length, hop
 
 
-def _make_settings(options: DataOptions, clock: Clock, channels: list[Number], columns: Columns) -> Windows:
+def _make_settings(
+    options: DataOptions, clock: Clock, channels: list[Number], columns: Columns, sensors: Sensors
+) -> Windows:
     if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
         raise UsageError(
             f"{len(channels)} of the columns {listed(columns.names)} have plain numbers: expected 1 to {limits.MAX_LOG_CHANNELS} "
@@ -152,6 +185,9 @@ def _make_settings(options: DataOptions, clock: Clock, channels: list[Number], c
     if clock.column in columns.names:
         raise UsageError(f"{clock.column} is the clock: expected no --bounds for it, or another --time-column")
     length, hop = _count_samples(options, clock.rate)
+    for sensor in sensors.names:
+        if not any(one.name.startswith(f"{sensor}.") for one in channels):
+            raise UsageError(f"the sensor {sensor} has no channel, such as {sensor}.x: expected --sensors without it")
     return Windows(
         channels=tuple(one.name for one in channels),
         rate=clock.rate,
@@ -162,6 +198,8 @@ def _make_settings(options: DataOptions, clock: Clock, channels: list[Number], c
         missing=columns.missing,
         decimal=next((one.decimal for one in channels if one.decimal), None),
         day_first=clock.day_first,
+        sensors=sensors.names,
+        sensor_column=sensors.column,
     )
 
 
@@ -172,7 +210,15 @@ def _explain_windows(settings: Windows) -> list[str]:
         if settings.time_column
         else "The rows count as evenly spaced"
     )
+    reasons = []
+    if settings.sensors:
+        reasons.append(f"The sensors {listed(settings.sensors)} make one log (use --sensors to change that).")
+    if settings.slow_channels:
+        reasons.append(
+            f"Slow channels keep their latest reading until the next one: {listed([*settings.slow_channels])}."
+        )
     return [
+        *reasons,
         f"{clock}, and the rate is {settings.rate:g} Hz (use --time-column and --rate to change them).",
         f"An example is a window of {settings.length} samples, and one starts every {settings.hop / settings.rate:g} s "
         "(use --hop to change it).",
@@ -187,6 +233,7 @@ def _write_source(
         "length": f"  # samples, which is {settings.length / settings.rate:g} s",
         "hop": "  # samples from one window to the next",
         "max_gap": "  # no window spans a longer step between two readings, in samples",
+        "slow_channels": "  # the seconds for which a reading stays valid",
     }
     fields = "".join(
         f"    {name}={format_value(value)},{remarks.get(name, '')}\n"

@@ -24,7 +24,9 @@ from edgetrain.datasets.client_parts import repeat_files, take_rows
 from edgetrain.datasets.growth import Growth, find_table_growth
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
-from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
+from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.labelled import (
     LabelledWindows,
     choose_last,
@@ -32,11 +34,13 @@ from edgetrain.datasets.logs.labelled import (
     estimate_windows,
     find_block_starts,
     find_overlapping,
+    share_labels,
 )
+from edgetrain.datasets.logs.opening import open_logs
 from edgetrain.datasets.owners import client_id, client_ids, divide_rows
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.tables.contradictions import check_columns
-from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
@@ -47,7 +51,7 @@ from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import Form, note_unused
-from edgetrain.inputs.tables.labels import WITHOUT_LABEL, skip_new_classes
+from edgetrain.inputs.tables.labels import WITHOUT_LABEL, label_remedy, skip_new_classes
 from edgetrain.inputs.tables.persons import person_keys
 from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task, advise_generating
@@ -57,6 +61,8 @@ if TYPE_CHECKING:
     from edgetrain.datasets.opening import Folder
 
 BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
+#: The windows of a client whose unit and sign are compared with those of the others.
+MAX_COMPARED_WINDOWS: Final = 100
 
 
 class _Batch(NamedTuple):
@@ -69,14 +75,18 @@ class _Batch(NamedTuple):
     y: Array
     overlaps: Array
     sides: Array
+    is_test: bool
 
 
 def open_source(task: Task, folder: "Folder") -> ClientSource:
     """Return the windows of the logs in a folder."""
     options = folder.options
+    logs = open_logs(folder, task)
+    if logs.has_test and options.has_share and options.hold_out.share:
+        raise own_test_set()
     return LogSource(
         task,
-        folder.open_tables(task),
+        logs,
         options.hold_out,
         options.input_options,
         skips_new_classes=options.skips_new_classes,
@@ -85,18 +95,25 @@ def open_source(task: Task, folder: "Folder") -> ClientSource:
 
 def find_growth(task: Task, folder: "Folder") -> Growth:
     """Return the classes that the logs have, and the task lacks."""
-    return find_table_growth(task, folder.tables.view_as_logs())
+    return find_table_growth(task, open_logs(folder, task))
+
+
+def _sample_readings(batches: list[_Batch]) -> Array:
+    """Return readings [n, channels] from all over a client's logs."""
+    x = JoinedRows([one.x for one in batches])
+    windows = x.select(np.arange(0, len(x), -(-len(x) // MAX_COMPARED_WINDOWS)))[:]
+    return windows.reshape(-1, windows.shape[-1])
 
 
 class LogSource(RecordingSource):
-    """Logs with a column of labels. A file is one log, or one for each client or person that it names."""
+    """Labelled logs. A file is one log, or one for each client or person that it names."""
 
     kind: ClassVar[str] = "csv"
 
     def __init__(
         self,
         task: Task,
-        tables: Tables,
+        tables: Logs,
         hold_out: HoldOut,
         given: Mapping[str, str],
         *,
@@ -104,7 +121,7 @@ class LogSource(RecordingSource):
     ) -> None:
         """`given` are the options for logs. Raises `UsageError` if they contradict the task."""
         settings, options = require_settings(task, Windows), tables.options
-        self._task, self._tables, self._hold_out, self._settings = task, tables.view_as_logs(), hold_out, settings
+        self._task, self._tables, self._hold_out, self._settings = task, tables, hold_out, settings
         self._rate, self._time_column = parse_rate(given.get("rate")), given.get("time_column")
         self._has_classes = task.kind == "classification"
         self._skips_new_classes = skips_new_classes and self._has_classes
@@ -141,7 +158,7 @@ class LogSource(RecordingSource):
 
     def list_classes(self) -> ClientClasses:
         """See `RecordingSource`."""
-        if self._tables.options.client_column is None and self._clients < MIN_CLIENTS:
+        if self._tables.has_test or (self._tables.options.client_column is None and self._clients < MIN_CLIENTS):
             return {}
         return self._collect_classes()
 
@@ -171,6 +188,7 @@ class LogSource(RecordingSource):
             batches, remarks = self._kept
         self._kept = None
         is_by_file = options.client_column is None and options.clients is None
+        differences = Differences(self._task, self._form.columns, self._form.learned, are_owners=self.has_owners)
         for _, together in groupby(batches, lambda one: is_by_file and one.client):
             by_name = defaultdict[str, list[_Batch]](list)
             for batch in together:
@@ -178,15 +196,17 @@ class LogSource(RecordingSource):
             ids = client_ids(by_name, remarks)
             self._clients = max(self._clients, len(ids))
             for name in sorted(by_name, key=ids.__getitem__):
+                if self.has_owners and options.owner is None:
+                    differences.add_readings(ids[name], _sample_readings(by_name[name]))
                 yield from self._make_parts(ids[name], by_name.pop(name), remarks)
-        self.notes = remarks.sentences()
+        self.notes = [*differences.sentences(), *remarks.sentences()]
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[_Batch]:
         """Yield all windows."""
         spool = Spool()
         cut = Counter[str]()
         settings, skipped, total, lack = self._settings, Counter[str](), 0, ""
-        self.origins = {"train": []}
+        self.origins = {"train": [], "test": []}
         self._earlier = self.restore_settings(settings)
         self._untraced = [*self._earlier]
         self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
@@ -194,11 +214,14 @@ class LogSource(RecordingSource):
             counts, before = Counter[str](), total
             for name, person, log in self._split_logs(client, table):
                 parser = RowParser(settings, counts, self._rate, self._time_column)
-                labels, learned = self._read_labels(log, skipped, counts)
+                earlier_skipped = skipped.total()
+                labels, learned = self._read_labels(log, skipped)
                 seconds, rows = parser.order_whole(log)
-                named = *settings.channels, self._tables.options.client_column, self._tables.options.person_column
+                if self._has_classes:
+                    share_labels(labels, rows, parser.sensors.group_rows(log).values())
+                    counts[WITHOUT_LABEL] += int(np.isnan(labels).sum()) - (skipped.total() - earlier_skipped)
+                named = *settings.list_columns(), self._tables.options.client_column, self._tables.options.person_column
                 note_unused(log, [*learned, parser.find_clock(log), *map(log.find, filter(None, named))])
-                lack = lack or explain_no_window(log.where, settings, seconds)
                 sides, copies = self._trace_rows(name, log, labels, has_clock=parser.find_clock(log) is not None)
                 earlier_copies = counts[COPIES]
                 expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
@@ -212,13 +235,24 @@ class LogSource(RecordingSource):
                     had = np.full(len(x), UNKNOWN)
                     if self._earlier:
                         had[:] = [sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
-                    yield _Batch(name, person, self._tables.last_file, spool.put(x), y, overlaps, had)
+                    yield _Batch(
+                        name,
+                        person,
+                        self._tables.last_file,
+                        spool.put(x),
+                        y,
+                        overlaps,
+                        had,
+                        self._tables.is_last_a_test,
+                    )
+                lack = lack or explain_no_window(log.where, settings, seconds, counts)
                 if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
                     self.has_traced_sides = False
             if total == before:
                 remarks.name("Skipped, because they have no whole window with a label", table.name)
             elif self._tables.options.owner:
-                self.origins["train"].append((self._tables.find_origin(table), total - before))
+                split = "test" if self._tables.is_last_a_test else "train"
+                self.origins[split].append((self._tables.find_origin(table), total - before))
             for remark, count in (+counts).items():
                 remarks.add(remark, table.name, count)
             for remark, what in table.notes:
@@ -291,9 +325,12 @@ class LogSource(RecordingSource):
         else:
             yield client, 0, table
 
-    def _read_labels(self, log: Table, skipped: Counter[str], counts: Counter[str]) -> tuple[Array, list[int]]:
+    def _read_labels(self, log: Table, skipped: Counter[str]) -> tuple[Array, list[int]]:
         """Return each row's labels or NaN, and the positions of their columns. Rows of new classes may be added to `skipped`."""
-        known = replace(log, notes=[])
+        if self._has_classes:
+            log.place(self._form.learned[0], f"{label_remedy()}; or {advise_labels_from()}")
+        # The files of several sensors have the same line numbers, so a further column tells their rows apart.
+        known = replace(log, names=(*log.names, ""), columns=[*log.columns, np.arange(len(log))], notes=[])
         if self._skips_new_classes and (place := log.find(self._form.learned[0])) is not None:
             known, others = skip_new_classes(known, place, Classes(self._form.labels))
             skipped.update(others)
@@ -301,11 +338,8 @@ class LogSource(RecordingSource):
         if weights is not None:
             raise DataFileInvalid(f"{log.where} has the column {SAMPLE_WEIGHT}, but windows take no weights: rename it")
         log.notes.extend(note for note in known.notes if note[0] != WITHOUT_LABEL)
-        if self._has_classes:
-            counts[WITHOUT_LABEL] += len(known) - len(labelled)
         labels = np.full((len(log), len(places)), np.nan)
-        rows = slice(None) if len(labelled) == len(log) else np.searchsorted(log.lines, labelled.lines)
-        labels[rows] = y.reshape(-1, len(places))
+        labels[np.asarray(labelled.columns[-1])] = y.reshape(-1, len(places))
         return labels, places
 
     def _make_parts(self, client: str, batches: list[_Batch], remarks: Remarks) -> Iterator[ClientPart]:
@@ -317,7 +351,10 @@ class LogSource(RecordingSource):
         sides = np.concatenate([one.sides for one in batches])
         files = repeat_files([(one.file, len(one.x)) for one in batches])
         persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)
-        tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
+        if self._tables.has_test:
+            tested = np.repeat([one.is_test for one in batches], sizes)
+        else:
+            tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
         trained = ~find_overlapping(tested, overlaps)
         if lost := int((~trained & ~tested).sum()):
             remarks.add(BESIDE_TEST, client, lost)

@@ -1,5 +1,6 @@
-"""Find the clock and the rate of the logs from which a task is generated."""
+"""Find the clock, the rate and the slow channels of the logs from which a task is generated."""
 
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from itertools import islice
@@ -14,12 +15,20 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
-from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
-from edgetrain.inputs.logs.rows import order_rows, read_channel
-from edgetrain.inputs.logs.times import USUAL_UNITS, Notation, choose_unit, list_named_clocks, measure_steps
+from edgetrain.inputs.logs.rows import RowParser, order_rows, read_channel
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.times import (
+    TEMPERATURE,
+    USUAL_UNITS,
+    Notation,
+    choose_unit,
+    list_named_clocks,
+    measure_steps,
+)
 from edgetrain.inputs.logs.units import find_named_unit
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.clocks import UNIX_TIMES, are_unix_times, is_clock, is_in_order
@@ -31,8 +40,8 @@ MAX_LOGS: Final = 5
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
 MAX_MEASURED_ROWS: Final = 2_000_000
-#: The name of a clock that may also be that of a channel.
-TEMPERATURE: Final = "t"
+#: A slow channel's reading stays valid for this many of its usual steps.
+VALID_STEPS: Final = 3
 #: A step of this many times the usual one is a gap.
 LONG_STEP: Final = 5
 #: A clock is regular if this share of its steps are within this fraction of the usual one. Its other steps are lost rows.
@@ -51,7 +60,7 @@ class Clock:
     day_first: bool | None = None
 
 
-def survey_clock(tables: Tables, window: float, rate: float | None, column: str | None) -> Clock:
+def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
     """Return the clock of the first logs. `window` is in seconds; `rate` and `column` are the user's, if they were given.
 
     Raises:
@@ -59,7 +68,9 @@ def survey_clock(tables: Tables, window: float, rate: float | None, column: str 
     """
     options, clocks = tables.options, list[Clock]()
     taken = [*filter(None, (options.label_column, options.client_column, *options.ignored, *options.kept))]
-    for log in islice(_read_logs(tables), MAX_LOGS):
+    for whole in islice(_read_logs(tables), MAX_LOGS):
+        by_sensor = tables.sensors.group_rows(whole).values()
+        log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
         if column is not None:
             place = log.place(column, f"one for {option('time_column')}")
         elif (found := find_clock(log, taken)) is not None:
@@ -75,6 +86,22 @@ def survey_clock(tables: Tables, window: float, rate: float | None, column: str 
     if not clocks:
         raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
     return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks))
+
+
+def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
+    """Return the channels of the first logs that are too slow to be interpolated, with the seconds for which a reading holds."""
+    steps = defaultdict[str, list[float]](list)
+    for log in islice(_read_logs(logs), MAX_LOGS):
+        gaps = {name: log.numbers(log.place(name, "the columns of the first table")).gaps for name in settings.channels}
+        if not (sparse := [name for name in gaps if gaps[name].mean() > 1 / 2]):
+            continue
+        seconds, rows = RowParser(settings, Counter()).order_whole(log)
+        for name in sparse:
+            if len(own := measure_steps(seconds[~gaps[name][rows]])):
+                steps[name].append(float(np.quantile(own, REGULAR)))
+    usual = {name: median_low(own) for name, own in steps.items()}
+    longest = (settings.max_gap - 1) / settings.rate
+    return {name: float(f"{VALID_STEPS * step:.3g}") for name, step in usual.items() if step > longest}
 
 
 def find_clock(log: Table, taken: Collection[str]) -> int | None:
@@ -113,7 +140,7 @@ def measure_period(times: Array) -> float:
     return float(changes[np.abs(changes) <= longest].mean())
 
 
-def _read_logs(tables: Tables) -> Iterator[Table]:
+def _read_logs(tables: Logs) -> Iterator[Table]:
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
         logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])

@@ -13,6 +13,7 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tables.bounds_notes import BoundsCheck
 from edgetrain.datasets.tables.client_numbers import MIN_VALUES, ClientNumbers
 from edgetrain.datasets.tables.number_notes import note_numbers
+from edgetrain.datasets.tables.unit_notes import describe_other_sign
 from edgetrain.inputs.tables.columns import Category, Columns, Number
 from edgetrain.tasks.base import Task
 
@@ -101,6 +102,7 @@ class Differences:
     def __init__(self, task: Task, columns: Columns | None, learned: Sequence[str], *, are_owners: bool) -> None:
         self._task, self._columns, self._learned, self._are_owners = task, columns, learned, are_owners
         self._counts = Counter[str]()
+        self._compares_signs = False
         self._words: dict[str, dict[str, Mapping[str, int]]] = {}
         self._without_codes = set[str]()
         self._numbers = defaultdict[str, ClientNumbers](ClientNumbers)
@@ -115,6 +117,13 @@ class Differences:
             self._add(client, x, np.concatenate([part.y for part in own]))
             self._bounds.add(own)
             yield from own
+
+    def add_readings(self, client: str, readings: Array) -> None:
+        """Keep what is needed to compare the unit and the sign of a client's logs, from some readings [n, channels]."""
+        self._compares_signs = True
+        for (column, _), values in zip(self._places, readings.T, strict=True):
+            if self._numbers[column.name].clients < MAX_COMPARED:
+                self._numbers[column.name].add(client, values)
 
     def _add(self, client: str, x: Array | None, y: Array) -> None:
         """Count a client's classes, and with `x` keep what is needed to compare it."""
@@ -149,6 +158,9 @@ class Differences:
             for name, counts in self._words.items()
         }
         found |= {name: [sentence] for name, sentence in note_numbers(self._numbers).items()}
+        for name, numbers in self._numbers.items() if self._compares_signs else ():
+            if (sentence := describe_other_sign(name, numbers)) is not None:
+                found.setdefault(name, []).append(sentence)
         names = [name for name, sentences in found.items() if sentences]
         further = names[MAX_REPORTED:]
         reported = [

@@ -2,7 +2,6 @@
 
 import hashlib
 from collections.abc import Iterator, Mapping
-from copy import copy
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -64,12 +63,6 @@ class Tables:
         """Return the number of clients that the tables are named after."""
         return len(self._frames if self._folder is None else {*self._folder.clients.values()})
 
-    def view_as_logs(self) -> "Tables":
-        """Return the same tables as logs, whose last lines may be cut off."""
-        logs = copy(self)
-        logs.options = replace(self.options, reading=replace(self.options.reading, is_log=True))
-        return logs
-
     def hashes(self) -> Mapping[str, str]:
         """Return the SHA-256 of each table."""
         if self._folder is not None:
@@ -89,29 +82,35 @@ class Tables:
         Raises:
             DataFileInvalid: a file cannot be read.
         """
-        options, files = self.options, {} if self._folder is None else self._folder.files
+        options = self.options
         roles = options.label_column, options.client_column, options.person_column
         named = [name for name in (*roles, *options.ignored, *options.kept, *options.texts) if name]
         reading = replace(reading, names=(*reading.names, *named))
-        has_others = any(path.suffix.lower() != ".txt" for path in files.values())
-        for client in (*files, *self._frames):
-            if client in self._frames:
-                table = reading.apply(convert_to_table(client, self._frames[client]))
-            elif _is_prose(files[client], reading, has_others=has_others):
-                remarks.name("Skipped, because they are not tables", files[client].name)
-                continue
-            else:
-                table = self._file(files[client], reading)
+        for client, read in self._read_all(reading, remarks):
+            table = read
             if len(table) and options.person_column is not None:
                 table = with_persons(table, options.person_column)
                 if not len(table):
                     remarks.name(WITHOUT_PERSON, table.name)
                     continue
             if len(table):
-                yield client if self._folder is None else self._folder.clients[client], table
+                yield client, table
             else:
                 remarks.name(WITHOUT_EXAMPLES, table.name)
         self.forget()
+
+    def _read_all(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
+        """Yield every table with its client."""
+        for client, frame in self._frames.items():
+            yield client, reading.apply(convert_to_table(client, frame))
+        if (folder := self._folder) is None:
+            return
+        has_others = any(path.suffix.lower() != ".txt" for path in folder.files.values())
+        for key, path in folder.files.items():
+            if _is_prose(path, reading, has_others=has_others):
+                remarks.name("Skipped, because they are not tables", path.name)
+            else:
+                yield folder.clients[key], self._file(path, reading)
 
     def find_origin(self, table: Table) -> str:
         """Return the file or folder at the top to which the table that was read last belongs."""

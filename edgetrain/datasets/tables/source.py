@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.growth import Growth, find_table_growth
+from edgetrain.datasets.logs.opening import open_without_task
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import DataFileInvalid
@@ -24,10 +25,11 @@ def find_growth(task: Task, folder: Folder) -> Growth:
 
 def count_examples(folder: Folder, tell: Callable[[Sequence[str]], None]) -> int:
     """Return the number of an owner's rows, and `tell` what was skipped. Raises `DataFileInvalid` if there are none."""
-    tell(folder.tables.remarks().sentences())
+    tables = open_without_task(folder)
+    tell(tables.remarks().sentences())
     # No task says yet whether these are logs.
     remarks, reading = Remarks(), replace(folder.options.tables.reading, totals="keep", is_log=True)
-    if not (count := sum(len(table) for _, table in folder.tables.read(reading, remarks))):
+    if not (count := sum(len(table) for _, table in tables.read(reading, remarks))):
         lack = f"{folder.path} has no examples to train on: expected a table with rows, or images with labels"
         raise DataFileInvalid(". ".join([lack, *remarks.sentences()]))
     return count

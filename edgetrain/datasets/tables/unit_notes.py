@@ -27,6 +27,8 @@ PRIOR_SHARE_OF_SPREAD: Final = 0.7
 MIN_WIDE_PRIOR: Final = 1.1
 #: How far the groups' quartiles may differ after a conversion from Fahrenheit.
 MAX_CELSIUS_DIFFERENCE: Final = 5
+#: A column has a usual sign if it keeps one at this share of the clients.
+MIN_SIGNED_SHARE: Final = 0.75
 
 
 @dataclass(frozen=True)
@@ -59,6 +61,21 @@ def describe_other_unit(
     if step.size >= MIN_Z_SCORE * deviation or _fits_fahrenheit(numbers, step):
         return _describe_step(column, numbers, step)
     return None
+
+
+def describe_other_sign(column: str, numbers: ClientNumbers) -> str | None:
+    """Return a sentence if a column is clearly positive at some clients, and clearly negative at most others."""
+    positive: list[str] = []
+    negative: list[str] = []
+    for client, one in sorted(numbers.quartiles.items()):
+        if abs(one.median) > one.upper - one.lower:
+            (positive if one.median > 0 else negative).append(client)
+    if not positive or not negative or len(positive) + len(negative) < MIN_SIGNED_SHARE * len(numbers.quartiles):
+        return None
+    return (
+        f"The sign of {column} differs between clients, so check how their sensors are mounted: it is mostly negative at "
+        f"{listed(negative)}, and positive at {listed(positive)}"
+    )
 
 
 def _find_largest_step(numbers: ClientNumbers) -> _Step | None:

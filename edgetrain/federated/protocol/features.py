@@ -17,6 +17,7 @@ from edgetrain.contracts.learners import LEARNER_NAMES
 from edgetrain.contracts.metrics import OVERLAPS
 from edgetrain.contracts.tasks import AVERAGE_BOXES, ROUNDED_FEATURES
 from edgetrain.inputs.declarations import find_kind, find_settings
+from edgetrain.inputs.logs.spec import SEVERAL_SENSORS
 from edgetrain.inputs.registry import KINDS
 
 #: What every client has known from the first version on. Anything else is a feature of the same name.
@@ -61,6 +62,7 @@ FEATURES: Final = frozenset(
         TRAINER_2,
         DICE,
         TEXT_COLUMNS,
+        SEVERAL_SENSORS,
         AVERAGE_BOXES,
         ROUNDED_FEATURES,
         TRAIN_METRICS,
@@ -95,7 +97,10 @@ def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
     needed[ROUNDED_FEATURES] = spec.has_rounded_features
     needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes
     kind = find_kind(spec)
-    needed[INPUT + kind.name] = not kind.is_baseline or (trainer is not None and find_settings(spec) is not None)
+    settings = find_settings(spec)
+    needed[INPUT + kind.name] = not kind.is_baseline or (trainer is not None and settings is not None)
+    if settings is not None:
+        needed |= dict.fromkeys(settings.list_features(), True)
     return tuple(name for name, is_needed in needed.items() if is_needed)
 
 

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 from pydantic import Field, model_validator
 
 from edgetrain import limits
-from edgetrain.inputs.base import CLASS_FOLDER_OPTIONS, FileFormat, InputKind, InputSettings
+from edgetrain.inputs.base import LABEL_SETTINGS, LABELLED_FILE_OPTIONS, FileFormat, InputKind, InputSettings
 
 if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
@@ -104,7 +104,10 @@ AUDIO: Final = InputKind(
     settings=Sound,
     formats=(
         FileFormat(
-            name="audio", contents="sound in folders of classes", options=(*CLASS_FOLDER_OPTIONS, "window", "hop")
+            name="audio",
+            contents="sound in folders of classes",
+            options=(*LABELLED_FILE_OPTIONS, "window", "hop"),
+            policy_settings=LABEL_SETTINGS,
         ),
     ),
     endings=(".wav", ".wave", ".flac", ".ogg", ".oga", ".opus", ".mp3", ".aif", ".aiff"),

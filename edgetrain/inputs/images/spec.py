@@ -4,7 +4,14 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, Final
 
 from edgetrain import limits
-from edgetrain.inputs.base import CLASS_FOLDER_OPTIONS, FileFormat, InputKind, InputSettings
+from edgetrain.inputs.base import (
+    CLASS_FOLDER_OPTIONS,
+    LABEL_SETTINGS,
+    LABELLED_FILE_OPTIONS,
+    FileFormat,
+    InputKind,
+    InputSettings,
+)
 
 IMAGE_RANK: Final = 3
 CHANNELS: Final = (1, 3)
@@ -38,7 +45,11 @@ IMAGES: Final = InputKind(
     settings=Images,
     formats=(
         FileFormat(
-            name="images", contents="images in folders of classes", options=CLASS_FOLDER_OPTIONS, stored_as="pictures"
+            name="images",
+            contents="images in folders of classes",
+            options=LABELLED_FILE_OPTIONS,
+            policy_settings=LABEL_SETTINGS,
+            stored_as="pictures",
         ),
         FileFormat(
             name="coco",

@@ -23,7 +23,7 @@ OTHER_RATE: Final = 1.2
 GAPS: Final = "Gaps in time, which no window spans"
 EMPTY: Final = "Skipped rows in which all channels are missing"
 FILLED: Final = "Windows in which missing values were interpolated"
-INCOMPLETE: Final = "Skipped windows in which a channel is missing for too long"
+INCOMPLETE: Final = "Skipped windows in which {} is missing for too long"
 FASTER: Final = "Windows that were resampled from a higher rate"
 SLOWER: Final = "Windows that were resampled from a lower rate, and so lack the fastest changes"
 
@@ -129,10 +129,11 @@ class Grid:
             parts = [(positions, values)]
         else:
             parts = [(positions[known], values[known, at : at + 1]) for at, known in enumerate(is_known.T)]
-            if any(self._has_gap(own) for own, _ in parts):
-                self._counts[INCOMPLETE] += 1
+            lacking = [at for at, (own, _) in enumerate(parts) if self._has_gap(own)]
+            if lacking:
+                self._counts[INCOMPLETE.format(self._settings.channels[lacking[0]])] += 1
                 return None
-            self._counts[FILLED] += not is_known[is_inside].all()
+            self._counts[FILLED] += not self._settings.joins_sensors and not is_known[is_inside].all()
         readings = int(is_known[is_inside].sum(0).max())
         self._counts[FASTER] += readings > length * OTHER_RATE
         self._counts[SLOWER] += readings < length / OTHER_RATE
@@ -154,7 +155,7 @@ class WindowCutter:
 
     def __init__(self, settings: Windows) -> None:
         self._settings = settings
-        self._timeline = Timeline(settings.rate, settings.max_gap, len(settings.channels))
+        self._timeline = Timeline(settings)
         self.counts = self._timeline.counts
         self._grid = Grid(settings, self.counts)
 

@@ -1,7 +1,7 @@
 """Turn a log into the windows that want predictions."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -9,10 +9,13 @@ from typing import BinaryIO, Final
 import numpy as np
 
 from edgetrain import limits
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.logs.cutter import Cut
+from edgetrain.inputs.logs.files import LogFiles, LogFolder, read_log
 from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.pieces import read_pieces
@@ -24,17 +27,31 @@ WHOLE_FILE_BYTES: Final = limits.PREDICTION_BYTES
 
 
 def encode_file(settings: Windows, file: BinaryIO, origin: InputOrigin) -> Iterator[ExampleBatch]:
-    """Yield the windows of a log's file, or raise `DataFileInvalid`. Memory is bounded, unless its rows have to be sorted."""
+    """Yield the windows of a log's file, or raise `DataFileInvalid`. Memory is bounded, unless its rows are sorted or joined."""
     reading = make_reading(settings, origin.reading or Reading())
     if not (isinstance(name := getattr(file, "name", None), str) and (path := Path(name)).is_file()):
         table = read_table(Path(origin.where), reading, file.read(), max_columns=origin.options.get("max_columns"))
         return encode_table(settings, table, origin)
-    if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep"):
+    if path.stat().st_size > WHOLE_FILE_BYTES and reading.totals in (None, "keep") and not settings.sensors:
         first = next(pieces := read_pieces(path, reading))
         order = RowParser(settings, Counter(), *_read_clock_options(origin)).order_whole(first)[1]
         if (np.diff(order) > 0).all():
             return _encode_pieces(settings, chain([first], pieces), origin)
     return encode_table(settings, read_table(path, reading), origin)
+
+
+def group_recordings(
+    settings: Windows, files: Mapping[str, Path], origin: InputOrigin, remarks: Remarks
+) -> Mapping[str, LogFiles]:
+    """Return the logs in some files, and add the side files to the remarks. Raises as `LogFolder.find_logs` does."""
+    folder = LogFolder(files, make_reading(settings, origin.reading or Reading()))
+    return folder.find_logs(Sensors.from_settings(settings), settings.channels, remarks)
+
+
+def encode_files(settings: Windows, files: LogFiles, origin: InputOrigin) -> Iterator[ExampleBatch]:
+    """Yield the windows of a log that has a file for each sensor. Raises as `encode_file` does."""
+    sensors = Sensors.from_settings(settings, origin.options.get("time_column"))
+    return encode_table(settings, read_log(files, make_reading(settings, origin.reading or Reading()), sensors), origin)
 
 
 def encode_table(settings: Windows, table: Table, origin: InputOrigin) -> Iterator[ExampleBatch]:

@@ -28,8 +28,8 @@ from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.table import Table
 
-#: The irregularities that cost windows.
-LOSSES: Final = (GAPS, RESTARTS, INCOMPLETE, WITHOUT_TIME, EMPTY)
+#: The irregularities that cost windows, besides a missing channel.
+LOSSES: Final = (GAPS, RESTARTS, WITHOUT_TIME, EMPTY)
 #: The first bytes of a file, which show whether its rows are in order.
 HEAD_BYTES: Final = 1 << 14
 #: The rows that may come late, and still be put in order while a log grows.
@@ -42,10 +42,12 @@ class LogStream:
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
         self._where, self._reader = origin.where, LogReader(settings, *_parse_options(origin))
         self._told = Counter[str]()
+        self._losses = {*LOSSES, *map(INCOMPLETE.format, settings.channels)}
 
     def continue_with(self, settings: Windows) -> None:
         """Begin the windows of another model at the next row."""
         self._reader.continue_with(settings)
+        self._losses.update(map(INCOMPLETE.format, settings.channels))
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
@@ -74,9 +76,9 @@ class LogStream:
         return ExampleBatch(
             cut.x,
             tuple(zip(map(as_written, cut.starts), map(as_written, cut.ends), strict=True)),
-            notes=tuple(f"{remark}: first in {where}" for remark in counts if remark not in (*told, *LOSSES)),
+            notes=tuple(f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)),
             faults=tuple(one for one in outcomes if isinstance(one, str)),
-            gaps=tuple(f"{remark}: {where}" for remark in (counts - told).elements() if remark in LOSSES),
+            gaps=tuple(f"{remark}: {where}" for remark in (counts - told).elements() if remark in self._losses),
         )
 
 
@@ -89,7 +91,8 @@ class LogFollower(Follower):
     def __init__(self, settings: Windows) -> None:
         self.settings, self.rows_per_hop = settings, settings.hop
         self.window_seconds, self.hop_seconds = settings.length / settings.rate, settings.hop / settings.rate
-        self.form = Form("classification", (), (), Columns(*map(Number, settings.channels), missing=settings.missing))
+        columns = Columns(*map(Number, settings.list_columns()), missing=settings.missing)
+        self.form = Form("classification", (), (), columns)
 
     def open_cutter(self, origin: InputOrigin) -> LogStream:
         """Return the cutter of a log's rows."""
@@ -106,10 +109,11 @@ class LogFollower(Follower):
         reading = replace(make_reading(self.settings, origin.reading or Reading()), encoding=None)
         try:
             table = read_table(path, reading, "\n".join(lines).encode())
-            _, rows = RowParser(self.settings, Counter(), *_parse_options(origin)).order_whole(table)
+            parser = RowParser(self.settings, Counter(), *_parse_options(origin))
+            _, rows = parser.order_whole(parser.sensors.spread_rows(table))
         except DataFileInvalid:  # its lines are then named one by one
             return True
-        return bool((np.abs(rows - np.sort(rows)) <= MAX_LATE_ROWS).all())
+        return bool((np.abs(rows - np.sort(rows)) <= MAX_LATE_ROWS * max(1, len(self.settings.sensors))).all())
 
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
         """Return a window as CSV at the task's rate. Its times count from 0, so that a spreadsheet does not round them."""

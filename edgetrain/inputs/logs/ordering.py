@@ -9,6 +9,8 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.array_types import Array
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.aligning import SlowReadings, merge_simultaneous
+from edgetrain.inputs.logs.spec import Windows
 
 #: A row may be this many samples late. After an older one, the clock counts as restarted.
 MAX_DELAY: Final = 10.5
@@ -41,10 +43,14 @@ class Rows(NamedTuple):
 class Timeline:
     """Sorts late rows, drops copies, and spaces rows that share a time. `counts` says how often it did each."""
 
-    def __init__(self, rate: float, max_gap: int, channels: int) -> None:
-        self._period, self._max_gap = 1 / rate, max_gap
+    def __init__(self, settings: Windows, labels: int = 0) -> None:
+        """A row has the channels of the settings, and then this number of labels."""
+        self._settings = settings
+        self._period = 1 / settings.rate
+        self._max_gap = settings.max_gap
+        self._slow = SlowReadings(settings)
         self._seconds: Array = np.empty(0)
-        self._values: Array = np.empty((0, channels))
+        self._values: Array = np.empty((0, len(settings.channels) + labels))
         #: The seconds from the last released time to the next, and the rows that had it.
         self._previous = math.inf, 1
         self.counts = Counter[str]()
@@ -75,7 +81,9 @@ class Timeline:
 
     def finish(self) -> Rows:
         """Return the rows that still wait."""
-        return self._release(math.inf)
+        rows = self._release(math.inf)
+        self._slow.forget()
+        return rows
 
     def _insert(self, seconds: Array, values: Array) -> None:
         seconds, values = np.concatenate([self._seconds, seconds]), np.concatenate([self._values, values])
@@ -88,6 +96,8 @@ class Timeline:
     def _release(self, before: float) -> Rows:
         """Return the rows before a time, except those of the last two times, which show the pace of their neighbours."""
         are_last = before == math.inf
+        if self._settings.joins_sensors:
+            self._merge_sensors(before)
         times, firsts, sizes = np.unique(self._seconds[self._seconds < before], return_index=True, return_counts=True)
         ready = len(times) if are_last else len(times) - 2
         if ready <= 0:
@@ -108,7 +118,15 @@ class Timeline:
         self.counts[COARSE] += int(sizes[(sizes > self._max_gap) & (sizes * spacings[:ready] > MAX_TICK)].sum())
         self._seconds, self._values = self._seconds[taken:], self._values[taken:]
         self._previous = steps[ready - 1], sizes[-1]
+        self._slow.fill(rows.seconds, rows.values)
         return rows
+
+    def _merge_sensors(self, before: float) -> None:
+        """Merge the rows that different sensors have written at the same time, up to a time."""
+        end = np.searchsorted(self._seconds, before)
+        seconds, values = merge_simultaneous(self._seconds[:end], self._values[:end], len(self._settings.channels))
+        self._seconds = np.concatenate([seconds, self._seconds[end:]])
+        self._values = np.concatenate([values, self._values[end:]])
 
     def _space(self, times: Array, steps: Array, sizes: Array) -> tuple[Array, Array]:
         """Return the first time and the spacing of each group of rows that share a time.

@@ -9,7 +9,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.logs.cutter import Cut, WindowCutter
+from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import measure_steps
@@ -25,7 +25,7 @@ def make_reading(settings: Windows, given: Reading) -> Reading:
     is_numbered = all(name.isdigit() and int(name) for name in settings.channels)
     return replace(
         given,
-        names=(*given.names, *settings.channels),
+        names=(*given.names, *settings.list_columns()),
         header=False if given.header is None and is_numbered else given.header,
         missing=(*given.missing, *settings.missing),
         measured=settings.channels,
@@ -76,6 +76,7 @@ class LogReader:
     def read(self, table: Table) -> Iterator[Cut]:
         """Yield the windows of a whole log, in batches of bounded size. Raises as `feed` does, and also if it has no window."""
         settings, windows = self._settings, 0
+        table = self._parser.spread_sensors(table)
         seconds, rows = self._parser.order_whole(table)
 
         def cut_all() -> Iterator[Cut]:
@@ -90,7 +91,8 @@ class LogReader:
             windows += len(cut)
             yield cut
         if not windows:
-            raise DataFileInvalid(". ".join([explain_no_window(table.where, settings, seconds), *self.list_notes()]))
+            lack = explain_no_window(table.where, settings, seconds, self.counts)
+            raise DataFileInvalid(". ".join([lack, *self.list_notes()]))
 
     def format_time(self, seconds: float) -> float | str:
         """Return the start or the end of a window as the log writes its times."""
@@ -107,8 +109,15 @@ class LogReader:
             raise DataFileInvalid(f"{table.where}: {error}") from None
 
 
-def explain_no_window(where: str, settings: Windows, seconds: Array) -> str:
-    """Return the message for a log with these times that gives no window."""
+def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str]) -> str:
+    """Return the message for a log with these times that gives no window. `counts` are its irregularities."""
+    channel = max(settings.channels, key=lambda name: counts[INCOMPLETE.format(name)])
+    if counts[INCOMPLETE.format(channel)]:
+        step = settings.slow_channels.get(channel, settings.max_gap / settings.rate)
+        return (
+            f"{where} has no whole window, because {channel} has too few readings: expected one at least every {step:.3g} s "
+            "(`slow_channels` in the task's file allows longer)"
+        )
     steps = measure_steps(seconds[:BATCH_NUMBERS])
     pace = f", about {np.median(steps):.3g} s apart" if len(steps) else ""
     return (

@@ -1,7 +1,7 @@
 """Turn the cells of a log into seconds and values, for training, files and streams alike."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 import numpy as np
@@ -13,6 +13,8 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.ordering import MAX_DELAY
+from edgetrain.inputs.logs.sensors import OTHER_SENSOR, Sensors
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
@@ -42,28 +44,43 @@ class RowParser:
         self.settings, self.counts, self._rate, self._time_column = settings, counts, rate, time_column
         self._notation: Notation | None = None
         self._unit: TimeUnit | None = None
-        self._rows = 0
+        #: The rows that were counted for lack of a clock, by sensor.
+        self._rows = Counter[str]()
         #: The times and values of the first rows, until they show the unit.
         self._waiting: list[tuple[Array, Array]] = []
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
         """Parse further rows for other settings. The log keeps its clock, or the rate at which its rows were counted."""
-        self._rate = (self._rate or self.settings.rate) if self._rows else None
+        self._rate = (self._rate or self.settings.rate) if self._rows.total() else None
         self.settings, self.counts, self._waiting = settings, counts, []
 
+    @property
+    def sensors(self) -> Sensors:
+        """The task's sensors."""
+        return Sensors.from_settings(self.settings, self._time_column)
+
+    def spread_sensors(self, table: Table) -> Table:
+        """Return a table with a column for each channel, as `Sensors.spread_rows` does, and count the rows of other sensors."""
+        spread = self.sensors.spread_rows(table)
+        self.counts[OTHER_SENSOR] += len(table) - len(spread)
+        return spread
+
     def order_whole(self, table: Table) -> tuple[Array, Array]:
-        """Return the seconds of a whole log, and the positions of these rows in the table.
+        """Return the seconds of a whole log, and the positions of these rows in the table, which has a column for each channel.
 
         Raises:
             DataFileInvalid: a column is missing, or a time is invalid.
         """
         self._find_channels(table)
         times = self._read_times(table, alone=False)
-        rows = order_rows(times)
-        if (rows[1:] < rows[:-1]).any():
-            self.counts[SORTED] += len(rows)
+        if by_sensor := [own[order_rows(times[own])] for own in self.sensors.group_rows(table).values()]:
+            rows = _interleave_sensors(times, by_sensor)
+        else:
+            rows = order_rows(times)
+            if (rows[1:] < rows[:-1]).any():
+                self.counts[SORTED] += len(rows)
         seconds = times[rows]
-        self._choose_unit(seconds[:PIECE_CELLS])
+        self._choose_unit(times[max(by_sensor, key=len, default=rows)[:PIECE_CELLS]])
         seconds *= SECONDS[self.unit]
         return seconds, rows
 
@@ -79,6 +96,7 @@ class RowParser:
 
     def parse_piece(self, table: Table) -> tuple[Array, Array]:
         """Return the seconds and the values of further rows. If it raises `DataFileInvalid`, none of the rows was taken."""
+        table = self.spread_sensors(table)
         values = self._read_values(table, alone=True)
         times = self._read_times(table, alone=True)
         self._waiting.append((times[~np.isnan(times)], values[~np.isnan(times)]))
@@ -89,10 +107,13 @@ class RowParser:
         nothing = np.empty(0), np.empty((0, len(self.settings.channels)))
         times, values = map(np.concatenate, zip(nothing, *self._waiting, strict=True))
         if self._unit is None:
-            if len(measure_steps(times)) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
+            steady = times
+            if self.settings.sensors:  # the step from one sensor's row to another's shows no rate
+                steady = max((times[is_known] for is_known in ~np.isnan(values.T)), key=len)
+            if len(measure_steps(steady)) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
                 self._waiting = [(times, values)]
                 return nothing
-            self._choose_unit(times)
+            self._choose_unit(steady)
         self._waiting = []
         return times * SECONDS[self.unit], values
 
@@ -144,8 +165,8 @@ class RowParser:
     def _read_times(self, table: Table, *, alone: bool) -> Array:
         settings = self.settings
         if (place := self.find_clock(table)) is None:
-            self._unit, self._rows = "s", self._rows + len(table)
-            return np.arange(self._rows - len(table), self._rows) / (self._rate or settings.rate)
+            self._unit = "s"
+            return self._number_rows(table) / (self._rate or settings.rate)
         notation = self._notation or Notation.detect(table, place)
         if notation is None or notation.form == "number":
             times = read_channel(table, place, settings.decimal, alone=alone)
@@ -157,6 +178,25 @@ class RowParser:
         self._notation = notation
         self.counts[WITHOUT_TIME] += int(np.isnan(times).sum())
         return times
+
+    def _number_rows(self, table: Table) -> Array:
+        """Return the position of each further row in the log, or among the rows of its sensor."""
+        numbers = np.empty(len(table))
+        for sensor, rows in (self.sensors.group_rows(table) or {"": np.arange(len(table))}).items():
+            numbers[rows] = self._rows[sensor] + np.arange(len(rows))
+            self._rows[sensor] += len(rows)
+        return numbers
+
+
+def _interleave_sensors(times: Array, by_sensor: Sequence[Array]) -> Array:
+    """Return the rows of all sensors in the order of their times. Those after a sensor's nth restart of the clock stay together."""
+    restarts = []
+    for own in by_sensor:
+        steps = np.diff(times[own], prepend=times[own[:1]])
+        usual = np.median(steps[steps > 0]) if (steps > 0).any() else 0
+        restarts.append(np.cumsum(steps < -MAX_DELAY * usual))
+    rows = np.concatenate(by_sensor)
+    return np.asarray(rows[np.lexsort((times[rows], np.concatenate(restarts)))])
 
 
 def read_channel(table: Table, place: int, decimal: Mark | None, *, alone: bool) -> Array:

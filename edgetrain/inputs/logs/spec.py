@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 
-from pydantic import Field, model_validator
+from pydantic import Field, PositiveFloat, model_validator
 
 from edgetrain import limits
 from edgetrain.common.text.durations import TimeUnit
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
 
 ONLY_FOR_ROWS: Final = ("public_test", "text_column", "categories", "statistics_epsilon")
+SENSOR_COLUMN: Final = "sensor"
+#: The feature that clients need for `sensors` and `slow_channels`.
+SEVERAL_SENSORS: Final = "several_sensors"
 
 
 class Windows(InputSettings):
@@ -33,6 +36,9 @@ class Windows(InputSettings):
         missing: further texts that stand for a missing value.
         decimal: the decimal mark of the training data.
         day_first: the order of dates such as `01/02/2024`.
+        sensors: the sensors that have a file or rows of their own. Their channels are called `SENSOR.COLUMN`.
+        sensor_column: the column that names a row's sensor, if they share a file.
+        slow_channels: the seconds for which a reading stays valid, for each channel that is too slow to be interpolated.
     """
 
     kind: ClassVar[str] = "logs"
@@ -49,6 +55,10 @@ class Windows(InputSettings):
     missing: tuple[str, ...] = ()
     decimal: Literal[".", ","] | None = None
     day_first: bool | None = None
+    # Earlier devices refuse unknown fields, so JSON has these only if they are used.
+    sensors: tuple[str, ...] = Field(default=(), exclude_if=lambda sensors: not sensors)
+    sensor_column: str = Field(default=SENSOR_COLUMN, exclude_if=lambda name: name == SENSOR_COLUMN)
+    slow_channels: dict[str, PositiveFloat] = Field(default={}, exclude_if=lambda channels: not channels)
 
     @model_validator(mode="after")
     def _check_fields(self) -> Self:
@@ -56,7 +66,28 @@ class Windows(InputSettings):
             raise ValueError(f"max_gap is {self.max_gap}: expected less than the length, {self.length}")
         if len({*self.channels} - {self.time_column}) < len(self.channels):
             raise ValueError("expected each of the channels once, and the time_column not among them")
+        if unknown := [name for name in self.slow_channels if name not in self.channels]:
+            raise ValueError(f"slow_channels has {listed(unknown)}: expected only some of the channels")
+        for sensor in self.sensors:
+            if not any(name.startswith(f"{sensor}.") for name in self.channels):
+                raise ValueError(f"the sensor {sensor} has no channel: expected one such as {sensor}.x, or remove it")
         return self
+
+    def __hash__(self) -> int:
+        return hash((self.channels, self.rate, self.length, self.hop))
+
+    @property
+    def joins_sensors(self) -> bool:
+        """Whether a row may have only some of the channels, because several sensors make the log."""
+        return bool(self.sensors or self.slow_channels)
+
+    def list_features(self) -> tuple[str, ...]:
+        """Return the feature for several sensors, if the settings need it."""
+        return (SEVERAL_SENSORS,) if self.joins_sensors else ()
+
+    def list_columns(self) -> tuple[str, ...]:
+        """Return the columns by which the header of a log is recognised."""
+        return (*self.channels, self.sensor_column) if self.sensors else self.channels
 
     def count_repeats(self) -> float:
         """Return in how many windows a sample is."""
@@ -69,7 +100,8 @@ class Windows(InputSettings):
 
     def describe_encoding(self) -> dict[str, Any]:
         """Return the settings that decide which windows a log gives."""
-        return self.describe_meaning() | self.model_dump(mode="json", include={"hop", "max_gap", "missing"})
+        further = self.model_dump(mode="json", include={"hop", "max_gap", "missing", "slow_channels"})
+        return self.describe_meaning() | further
 
     def describe_meaning(self) -> dict[str, Any]:
         """Return the settings that give a window's numbers their meaning."""
@@ -148,8 +180,10 @@ LOGS: Final = InputKind(
                 "hop",
                 "rate",
                 "time_column",
+                "sensors",
+                "labels_from",
             ),
-            policy_settings=(*CSV.policy_settings, "rate", "time_column"),
+            policy_settings=(*CSV.policy_settings, "rate", "time_column", "labels_from"),
         ),
     ),
     chosen_by="window",

@@ -22,6 +22,8 @@ from edgetrain.inputs.tables.values import DateRule, read_seconds
 
 #: Minutes and seconds, which is all that a spreadsheet shows of a time with fractions.
 MINUTES: Final = re.compile(r"(\d\d?):(\d\d)[.,](\d+)")
+#: The name of a clock that may also be that of a channel.
+TEMPERATURE: Final = "t"
 #: The steps of a clock that show its unit.
 FIRST_STEPS: Final = 7
 #: The task's unit holds while it gives the task's rate to within this factor.

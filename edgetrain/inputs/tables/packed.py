@@ -37,6 +37,12 @@ class PackedColumn:
         #: The result of `distinct`, if it is small.
         self.indexed: tuple[list[Cell], Array] | None = None
 
+    @classmethod
+    def join(cls, columns: Sequence["PackedColumn"]) -> "PackedColumn":
+        """Return the cells of several columns, one after the other."""
+        whole = [one if len(one) == one._starts[-1] else one.load() for one in columns]
+        return cls([piece for one in whole for piece in one._pieces])
+
     def __len__(self) -> int:
         return len(self._rows)
 

@@ -8,13 +8,14 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts.drift import INPUT_SUBJECTS, UNKNOWN, Counts, Reference
+from edgetrain.contracts.drift import INPUT_SUBJECTS, MAGNITUDE_OF, UNKNOWN, Counts, Reference
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import RESOLUTION, shorten_name
 from edgetrain.inputs.encoders import LazyExamples
+from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.models.inference.answers import Answers
-from edgetrain.models.inference.outliers import Fence, Outliers, build_fence, compute_ranges
+from edgetrain.models.inference.outliers import Fence, Outliers, build_fence, build_log_fence, compute_ranges
 from edgetrain.models.inference.quantities import PIECE_NUMBERS, InputMeter, Quantity, measure_answers
 
 #: The bytes of JSON that are planned for a histogram's fields, for its bins, and for a category besides its name.
@@ -91,10 +92,12 @@ class Monitor:
         ranges = compute_ranges(reference.counts) if reference else {}
         self._grids = {(one.subject, one.name): one for one in histograms if one.bins}
         self._inputs = self._apply_grids(self.meter.quantities)
+        is_log = interface.takes == LOGS.takes
+        build = build_log_fence if is_log else build_fence
+        # Magnitudes come last. A sensor's calibration shifts them too much for a comparison of histograms.
+        self._counted = [one for one in self._inputs if not (is_log and one.name.startswith(MAGNITUDE_OF))]
         self._fences = [
-            build_fence(one.name, one.centre, one.scale, ranges.get(shorten_name(one.name)))
-            if one.has_range
-            else Fence()
+            build(one.name, one.centre, one.scale, ranges.get(shorten_name(one.name))) if one.has_range else Fence()
             for one in self._inputs
         ]
         self._lows, self._highs = (np.array([fence[side] for fence in self._fences]) for side in (0, 1))
@@ -125,7 +128,7 @@ class Monitor:
         """Return the histograms of some examples' values and of their answers. Their steps continue from the last call."""
         quantities, answered = measure_answers(answers)
         if self._counter is None:
-            self._counter = HistogramCounter([*self._apply_grids(quantities), *self._inputs])
+            self._counter = HistogramCounter([*self._apply_grids(quantities), *self._counted])
             if all(one.key != ("answer", "") for one in quantities):  # each label has its own histogram
                 self._counter.left_out += answers.labels[limits.MAX_COUNTED_LABELS :]
         rows = np.hstack([answered, values])

@@ -8,11 +8,13 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.text.printable import shortened
-from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, RARE, UNKNOWN, Counts, Reference
+from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, MAGNITUDE_OF, MEAN_OF, RARE, UNKNOWN, Counts, Reference
 from edgetrain.federated.fleet.histograms import compute_span
 
 #: The standard deviations around the mean that a note names, if it knows no range.
 USUAL_DEVIATIONS: Final = 3
+#: A sensor's magnitude may leave its range by this factor. Common units differ by more: g and m/s² by 9.81.
+MAX_MAGNITUDE_FACTOR: Final = 3
 
 
 class Fence(NamedTuple):
@@ -74,6 +76,24 @@ def build_fence(name: str, mean: float, deviation: float | None, known: tuple[fl
     named = _format_range(round_outwards(mean - usual, mean + usual))
     remark += f" ({named} is within {USUAL_DEVIATIONS} standard deviations of their mean)"
     return Fence(mean - reach, mean + reach, remark)
+
+
+def build_log_fence(name: str, mean: float, deviation: float | None, known: tuple[float, float] | None) -> Fence:
+    """Do the same as `build_fence` for a summary of a log, with closer bounds where another unit or sign shows."""
+    fence = build_fence(name, mean, deviation, known)
+    if known is None:
+        return fence
+    low, high = known
+    remark = fence.remark.removesuffix(")")
+    if name.startswith(MAGNITUDE_OF):
+        margin = math.log(MAX_MAGNITUDE_FACTOR)
+        return Fence(low - margin, high + margin, f"{remark}; check the unit)")
+    if not name.startswith(MEAN_OF) or abs(mean) <= (deviation or 0):
+        return fence
+    remark += "; check the unit and the sign)"
+    if mean > 0:
+        return Fence(max(fence.low, min(low, -mean / 2)), fence.high, remark)
+    return Fence(fence.low, min(fence.high, max(high, -mean / 2)), remark)
 
 
 def round_outwards(low: float, high: float) -> tuple[float, float]:

@@ -1,6 +1,7 @@
 """Read recordings for a prediction: files such as logs and sounds, which their kind cuts into any number of examples."""
 
 import io
+import os
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -10,6 +11,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.common.text.option_words import Words, worded
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.errors import DataFileInvalid, InputInvalid, UsageError
 from edgetrain.inputs import bounds
 from edgetrain.inputs.declarations import find_served_settings
@@ -18,6 +20,7 @@ from edgetrain.inputs.encoders import (
     EncodedInputs,
     InputEncoder,
     Inputs,
+    NamedInputs,
     Recording,
     Recordings,
     decode_base64_file,
@@ -28,7 +31,7 @@ from edgetrain.inputs.refusals import TOO_LARGE, as_input_invalid, name_request_
 from edgetrain.inputs.tables.encode import TEXT, build_table
 from edgetrain.inputs.tables.table import Table
 
-#: A key of JSON rows is a column if this share of them has it. The table then grows no faster than its text.
+#: A key of JSON rows is a column if it is one of the task, or if this share of them has it. The table then grows no faster than its text.
 MIN_KEY_SHARE: Final = 1 / 8
 
 
@@ -43,6 +46,23 @@ class RecordingEncoder(InputEncoder):
     def read_file(self, path: Path, origin: InputOrigin, /) -> Inputs:
         """Return the file as a recording."""
         return Recordings([Recording(path, origin)])
+
+    def join_files(self, read: Sequence[NamedInputs], remarks: Remarks, /) -> Sequence[NamedInputs]:
+        """Make one recording of the files of several sensors, and leave out a logger's side files."""
+        recordings = {name: inputs.items[0] for name, inputs in read if isinstance(inputs, Recordings)}
+        files = {name: one.content for name, one in recordings.items() if isinstance(one.content, Path)}
+        if not self.kind.reads_tables or len(files) < max(2, len(read)):
+            return read
+        origin = next(iter(recordings.values())).origin
+        top = os.path.commonpath([path.absolute().parent for path in files.values()])
+        below = {path.absolute().relative_to(top).as_posix(): path for path in files.values()}
+        group = self.kind.load_module("encode").group_recordings
+        joined: list[NamedInputs] = []
+        for own in group(find_served_settings(self.interface), below, origin, remarks).values():
+            first, *others = own.values()
+            recording = Recording(own if others else first, replace(origin, where=str(first)))
+            joined.append((" + ".join([str(first), *(path.name for path in others)]), Recordings([recording])))
+        return joined
 
     def read_body(self, body: bytes, media_type: str, origin: InputOrigin, /) -> Inputs:
         """Return the body as a recording. The API passes on a file of an unknown format as a table."""
@@ -68,7 +88,10 @@ class RecordingEncoder(InputEncoder):
                 ]
             )
         counts = Counter(key for one in instances if isinstance(one, Mapping) for key in one)
-        gaps = {str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances)}
+        known = find_served_settings(self.interface).make_example() or {}
+        gaps = {
+            str(key): None for key, count in counts.items() if count >= MIN_KEY_SHARE * len(instances) or key in known
+        }
         rows = [{**gaps, **one} if isinstance(one, Mapping) else one for one in instances]
         return build_table(self.interface, tuple(gaps), rows, where, first)
 
@@ -130,6 +153,9 @@ class RecordingEncoder(InputEncoder):
             yield from self.kind.load_module("encode").encode_table(settings, content, origin)
             return
         try:
+            if isinstance(content, Mapping):
+                yield from self.kind.load_module("encode").encode_files(settings, content, origin)
+                return
             with content.open("rb") if isinstance(content, Path) else io.BytesIO(content) as file:
                 yield from self.kind.encode.encode_file(settings, file, origin)
         except OSError as error:

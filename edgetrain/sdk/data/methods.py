@@ -53,6 +53,8 @@ class DataMethods:
         hop: str | None = None,
         rate: str | float | None = None,
         time_column: str | None = None,
+        sensors: Sequence[str] | str | None = None,
+        labels_from: str | None = None,
         model: str | None = None,
         seed: int = 0,
     ) -> "ImportDocument":
@@ -79,7 +81,14 @@ class DataMethods:
         tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
         tables |= {"kind": kind, "class_weight": class_weight, "test_clients": test_clients, "text_column": text_column}
         tables |= {"learner": learner, "input_kind": input_kind}
-        tables["input_options"] = {"window": window, "hop": hop, "rate": rate, "time_column": time_column}
+        tables["input_options"] = {
+            "window": window,
+            "hop": hop,
+            "rate": rate,
+            "time_column": time_column,
+            "sensors": sensors,
+            "labels_from": labels_from,
+        }
         tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
         given = Given(
             task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables

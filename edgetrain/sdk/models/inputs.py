@@ -13,6 +13,7 @@ from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import READING
 from edgetrain.common.text.option_words import Words, as_flag, option
 from edgetrain.common.text.paths import from_home
+from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.from_options import parse_table_options
 from edgetrain.datasets.options import PREDICTING, DataOptions
 from edgetrain.datasets.tables.frames import convert_to_array, convert_to_table, is_frame, is_named
@@ -123,9 +124,12 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         return Parts([Part(files, [*map(str, files)])], notes)
     if {Recordings, np.ndarray} <= {*map(type, read)}:
         raise UsageError("the files are both recordings and arrays, which have no times: predict them separately")
-    if len(files) == 1:
-        return Parts([Part(read[0])], notes)
-    return Parts([Part(inputs, [str(file)]) for file, inputs in zip(files, read, strict=True)], notes)
+    remarks = Remarks()
+    joined = encoder.join_files([*zip(map(str, files), read, strict=True)], remarks)
+    notes += remarks.sentences()
+    if len(joined) == 1:
+        return Parts([Part(joined[0][1])], notes)
+    return Parts([Part(inputs, [name]) for name, inputs in joined], notes)
 
 
 def _choose_files(encoder: InputEncoder, folder: Path) -> tuple[list[Path], list[str]]:

@@ -101,6 +101,8 @@ def simulate(
     hop: str | None = None,
     rate: str | float | None = None,
     time_column: str | None = None,
+    sensors: Sequence[str] | str | None = None,
+    labels_from: str | None = None,
     model: str | None = None,
     seed: int = 0,
     strategy: Any = None,
@@ -138,6 +140,8 @@ def simulate(
         hop: The time from one window to the next. Default: half a window.
         rate: The rows per second of logs without times. A new task resamples other logs to it.
         time_column: The column with the times of logs. Default: detected.
+        sensors: For a new task: the sensors that make one log, as its files or a column name them. Default: detected.
+        labels_from: Where the class of each image, sound or log is: `folders`, `names`, a table, or a pattern. Default: detected.
         model: One of the task's models. Default: the first; for `detection`, the one that suits the images. For a new task
             from images: `efficientnet`, `mobilenet`, `dinov2` or `small`; from sound: `whisper` or `small`;
             from tables, DataFrames or arrays: `trees`.
@@ -199,7 +203,14 @@ def simulate(
         alpha=alpha,
         seed=seed,
         model=model,
-        input_options={"window": window, "hop": hop, "rate": rate, "time_column": time_column},
+        input_options={
+            "window": window,
+            "hop": hop,
+            "rate": rate,
+            "time_column": time_column,
+            "sensors": sensors,
+            "labels_from": labels_from,
+        },
         **tables,
     )
     allow_many_files()  # a robust rule opens all updates of a round

@@ -6,6 +6,7 @@ import { failureOf, inputFailure } from "../failures";
 import { make } from "../page/elements";
 import { describeWindow, LogCutter, LogSettings } from "../recordings/log_cutter";
 import { readLog } from "../recordings/log_file";
+import { listWrittenColumns } from "../recordings/log_sensors";
 import { convertSeconds } from "../recordings/log_times";
 import { startMicrophone } from "../recordings/microphone";
 import { startMotion } from "../recordings/motion";
@@ -54,7 +55,8 @@ export function makeSoundInput(task: ServedTask, give: Give): HTMLElement {
 /** `again` is called when the last file has to be read in another way. */
 export function makeLogInput(task: ServedTask, give: Give, again: () => void): HTMLElement {
   const settings = parseResponse(() => LogSettings(task.input, "input"));
-  const { channels, time_column: clock } = settings;
+  const { time_column: clock } = settings;
+  const channels = listWrittenColumns(settings);
   const names = clock === null ? channels : [clock, ...channels];
   const [choices, notation] = notationFields([{ kind: "number" }, { kind: "date" }], again);
   const rate = make("input", { type: "number", step: "any", placeholder: clock === null ? `${settings.rate}` : "" });
@@ -63,7 +65,10 @@ export function makeLogInput(task: ServedTask, give: Give, again: () => void): H
     if (rate.validity.badInput || rate.valueAsNumber <= 0) {
       throw inputFailure("the rate is not a number above 0: expected the rows in a second, such as 50");
     }
-    const table = { ...readCsv(decoded(bytes, names), names, [], { isLog: true }), notation: notation() };
+    const table = {
+      ...readCsv(decoded(bytes, names), [...names, ...settings.channels], [], { isLog: true }),
+      notation: notation(),
+    };
     return readLog(settings, table, rate.value === "" ? null : rate.valueAsNumber);
   });
   const [seconds, hop] = [settings.length, settings.hop].map((count) => Number((count / settings.rate).toPrecision(4)));

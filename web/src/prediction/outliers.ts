@@ -8,6 +8,7 @@ import { type Summaries, summarizeArray, summarizeImage, summarizeSound, summari
 
 const [DEVIATIONS, DEVIATIONS_WITHOUT_RANGE, USUAL_DEVIATIONS] = [6, 10, 3];
 const MAX_NOTES = 10;
+const MAX_MAGNITUDE_FACTOR = 3;
 const FAR = "far outside the training data";
 const NOTE = new RegExp(`^(.* is ${FAR} \\([^)]*\\)): .*?(?:(?:row|instance) (\\d+))?(?: and ([\\d,]+) more)?$`, "s");
 
@@ -44,7 +45,7 @@ export function makeOutlierFinder(task: Monitored, columns: Columns | undefined,
   const grids = reference?.counts.histograms.filter(({ subject, bins }) => bins && /column|input/.test(subject));
   const fences = summarize(new Float32Array(size)).map(([name]) => {
     const grid = grids?.find((one) => one.name === name) ?? findTaskGrid(columns, name);
-    return buildFence(name, grid.centre, grid.scale, reference?.ranges.get(name));
+    return buildFence(name, grid.centre, grid.scale, reference?.ranges.get(name), task.takes === "logs");
   });
   return (x: Float32Array): readonly Outliers[] => {
     const found = fences.map((): Outliers | null => null);
@@ -112,7 +113,13 @@ function findTaskGrid(columns: Columns | undefined, name: string): { centre: num
   return { centre: column.mean, scale: scale === 0 || scale === 1 ? null : scale };
 }
 
-function buildFence(name: string, mean: number, deviation: number | null, known: readonly number[] | undefined): Fence {
+function buildFence(
+  name: string,
+  mean: number,
+  deviation: number | null,
+  known: readonly number[] | undefined,
+  isLog: boolean,
+): Fence {
   const mayBeFlag = mean >= 0 && mean <= 1 && 4 * (deviation ?? 0) ** 2 >= mean * (1 - mean);
   const enclose = (low: number, high: number, range: string) => (value: number) =>
     (value < low || value > high) && !(mayBeFlag && (value === 0 || value === 1))
@@ -122,11 +129,19 @@ function buildFence(name: string, mean: number, deviation: number | null, known:
     const [low = 0, high = 0] = known;
     const margin = (high - low) / 2;
     const [centre, reach] = [deviation === null ? low + margin : mean, DEVIATIONS * (deviation ?? (margin / 2 || 1))];
-    return enclose(
-      Math.min(centre - reach, low - margin),
-      Math.max(centre + reach, high + margin),
-      `about ${formatRange(known)}`,
-    );
+    const [least, most] = [Math.min(centre - reach, low - margin), Math.max(centre + reach, high + margin)];
+    const range = `about ${formatRange(known)}`;
+    if (isLog && name.startsWith("log magnitude of ")) {
+      const step = Math.log(MAX_MAGNITUDE_FACTOR);
+      return enclose(low - step, high + step, `${range}; check the unit`);
+    }
+    if (isLog && name.startsWith("mean of ") && Math.abs(mean) > (deviation ?? 0)) {
+      const advice = `${range}; check the unit and the sign`;
+      return mean > 0
+        ? enclose(Math.max(least, Math.min(low, -mean / 2)), most, advice)
+        : enclose(least, Math.min(most, Math.max(high, -mean / 2)), advice);
+    }
+    return enclose(least, most, range);
   }
   if (deviation === null) {
     return () => null;

@@ -23,9 +23,20 @@ export function summarizeWindow(x: Float32Array, channels: readonly string[]): S
     "log deviation": (own) => takeLog(computeDeviation(own)),
     "log roughness": (own) => takeLog(average(listSteps(own, 1))) - takeLog(computeDeviation(own)),
   };
-  return Object.entries(measures).flatMap(([name, measure]) =>
+  const sensors = new Map<string, { first: string; last: string; squares: number }>();
+  for (const [channel, own] of series) {
+    const sensor = channel.toLowerCase().replace(/[xyz]|[0-9]+/g, "*");
+    const { first, squares } = sensors.get(sensor) ?? { first: channel, squares: 0 };
+    sensors.set(sensor, { first, last: channel, squares: squares + average([...own].map((value) => value ** 2)) });
+  }
+  const magnitudes = [...sensors.values()].map(({ first, last, squares }) => {
+    const name = first === last ? first : `${first} to ${last}`;
+    return [`log magnitude of ${name}`, takeLog(Math.sqrt(squares))] as const;
+  });
+  const ofChannels = Object.entries(measures).flatMap(([name, measure]) =>
     series.map(([channel, own]) => [`${name} of ${channel}`, measure(own)] as const),
   );
+  return [...ofChannels, ...magnitudes];
 }
 
 export function summarizeSound(x: Float32Array): Summaries {

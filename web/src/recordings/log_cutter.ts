@@ -1,7 +1,7 @@
 /** Cuts rows that are in order into windows, in constant memory, like `Grid` in `edgetrain/inputs/logs/cutter.py`. */
 
 import { flag, number } from "../checks";
-import { anyText, listOf, oneOf, optional, orElse, type Read, record } from "../console/readers";
+import { anyText, listOf, mapOf, oneOf, optional, orElse, type Read, record } from "../console/readers";
 import { countInside, LOBES, type Reading, resample } from "./log_resampling";
 import type { Remarks, Span, Window } from "./recording";
 
@@ -23,8 +23,16 @@ export const LogSettings = record({
   missing: orElse(listOf(anyText), []),
   decimal: optional(oneOf(".", ",")),
   day_first: optional(flag),
+  sensors: orElse(listOf(anyText), []),
+  sensor_column: orElse(anyText, "sensor"),
+  slow_channels: orElse(mapOf(number), new Map<string, number>()),
 });
 export type LogSettings = Read<typeof LogSettings>;
+
+/** Return whether a row may have only some of the channels, because several sensors make the log. */
+export function joinsSensors({ sensors, slow_channels }: LogSettings): boolean {
+  return sensors.length > 0 || slow_channels.size > 0;
+}
 
 export interface Row {
   readonly time: number;
@@ -109,13 +117,16 @@ export class LogCutter {
         .map(({ position, values }) => ({ position, value: values[at] as number }))
         .filter(({ value }) => !Number.isNaN(value)),
     );
-    if (known.some((own) => own.length < near.length) && known.some((own) => this.#hasGap(own))) {
-      remarks.count("Skipped windows in which a channel is missing for too long");
+    const isComplete = known.every((own) => own.length === near.length);
+    const lacking = isComplete ? undefined : channels[known.findIndex((own) => this.#hasGap(own))];
+    if (lacking !== undefined) {
+      remarks.count(`Skipped windows in which ${lacking} is missing for too long`);
       return null;
     }
     const counts = known.map((own) => countInside(own, length));
     const [least, most] = [Math.min(...counts), Math.max(...counts)];
-    remarks.count("Windows in which missing values were interpolated", least < countInside(near, length));
+    const isFilled = !joinsSensors(this.settings) && least < countInside(near, length);
+    remarks.count("Windows in which missing values were interpolated", isFilled);
     remarks.count("Windows that were resampled from a higher rate", most > length * OTHER_RATE);
     const isSlower = most < length / OTHER_RATE;
     remarks.count("Windows that were resampled from a lower rate, and so lack the fastest changes", isSlower);

@@ -6,7 +6,8 @@ import { listUnused, type Table } from "../tables/table";
 import { listed, plain } from "../tables/text";
 import { Cells } from "../tables/values";
 import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cutter";
-import { sortRows, splitAtRestarts } from "./log_ordering";
+import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
+import { type SpreadTable, spreadRows } from "./log_sensors";
 import { CLOCK_NAME, type Clock, chooseUnit, convertSeconds, findNamedUnit, readDates } from "./log_times";
 import { type Part, type Recording, Remarks, type Window } from "./recording";
 
@@ -18,16 +19,20 @@ const MAX_VALUE = 1e18;
 const MAX_TIME = 1e20;
 
 /** `rate` is that of a log without times. Throws `Failure`. */
-export function readLog(settings: LogSettings, table: Table, rate: number | null): Recording {
+export function readLog(settings: LogSettings, written: Table, rate: number | null): Recording {
+  const remarks = new Remarks();
+  const { table, owners } = spreadRows(written, settings, remarks);
   const columns = settings.channels.map((channel) => readChannel(table, channel, settings, MAX_VALUE));
-  const [name, remarks] = [findClock(table, settings, rate), new Remarks()];
-  const clock = readClock(table, name, settings, rate ?? settings.rate);
+  const name = findClock(table, settings, rate);
+  const clock = readClock({ table, owners }, name, settings, rate ?? settings.rate);
   const timed = clock.times
-    .map((time, at) => ({ time, values: columns.map((column) => column[at] as number) }))
+    .map((time, at) => ({ time, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
     .filter(({ time }) => !Number.isNaN(time));
   remarks.count("Skipped rows without a time", table.rows.length - timed.length);
-  const sorted = sortRows(timed, remarks);
-  const unit = clock.unit ?? chooseUnit(sorted, settings);
+  const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
+  const sorted = bySensor === null ? sortRows(timed, remarks) : interleaveSensors(bySensor);
+  const fastest = bySensor?.reduce((most, own) => (own.length > most.length ? own : most));
+  const unit = clock.unit ?? chooseUnit(fastest ?? sorted, settings);
   const rows = sorted.map(({ time, values }) => ({ time: time * unit, values }));
   const cutter = new LogCutter(settings, remarks, (seconds) => clock.format(seconds, unit));
   const unused = listUnused(table, [...settings.channels, ...(name === null ? [] : [name])]);
@@ -77,10 +82,16 @@ function findClock({ names }: Table, settings: LogSettings, rate: number | null)
   return name;
 }
 
-function readClock(table: Table, name: string | null, settings: LogSettings, rate: number): Clock {
+function readClock({ table, owners }: SpreadTable, name: string | null, settings: LogSettings, rate: number): Clock {
   const format = convertSeconds;
   if (name === null) {
-    return { times: table.rows.map((_, at) => at / rate), unit: 1, format };
+    const counts = new Map<number | undefined, number>();
+    const times = table.rows.map((_, at) => {
+      const before = counts.get(owners?.[at]) ?? 0;
+      counts.set(owners?.[at], before + 1);
+      return before / rate;
+    });
+    return { times, unit: 1, format };
   }
   const dates = readDates(table, name, settings);
   return dates ?? { times: readChannel(table, name, settings, MAX_TIME), unit: findNamedUnit(name), format };

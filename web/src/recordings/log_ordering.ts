@@ -1,7 +1,8 @@
 /** Gives each row of a whole log its own time, in rising order. `edgetrain/inputs/logs/ordering.py` explains the rules. */
 
-import type { LogSettings, Row } from "./log_cutter";
-import type { Remarks } from "./recording";
+import { joinsSensors, type LogSettings, type Row } from "./log_cutter";
+import { fillSlowChannels, mergeSimultaneous } from "./log_sensors";
+import { Remarks } from "./recording";
 
 const [MAX_DELAY, MAX_COPIES, UNUSUAL, MAX_TICK, UNSORTED] = [10.5, 3, 1.5, 1.5, 0.1];
 const COARSE = "Rows whose times are rounded so much that gaps may not show (save the log with fractions of seconds)";
@@ -40,7 +41,30 @@ export function splitAtRestarts(rows: readonly Row[], settings: LogSettings, rem
     newest = Math.max(newest, row.time);
     parts.at(-1)?.push(row);
   }
-  return parts.map((part) => spaceRows(part.sort(compareTimes), settings, remarks));
+  return parts.map((part) => {
+    part.sort(compareTimes);
+    if (!joinsSensors(settings)) {
+      return spaceRows(part, settings, remarks);
+    }
+    return fillSlowChannels(spaceRows(mergeSimultaneous(part), settings, remarks), settings);
+  });
+}
+
+/** Return the rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together. */
+export function interleaveSensors(bySensor: readonly Row[][]): Row[] {
+  const numbered = bySensor.flatMap((own) => {
+    const rows = sortRows(own, new Remarks());
+    const steps = rows.map((row, at) => compareTimes(row, rows[at - 1] ?? row));
+    const rises = steps.filter((step) => step > 0).sort((one, other) => one - other);
+    const usual = ((rises[rises.length >> 1] ?? 0) + (rises[(rises.length - 1) >> 1] ?? 0)) / 2;
+    let restarts = 0;
+    return rows.map((row, at) => {
+      restarts += Number((steps[at] as number) < -MAX_DELAY * usual);
+      return { row, restarts };
+    });
+  });
+  numbered.sort((one, other) => one.restarts - other.restarts || compareTimes(one.row, other.row));
+  return numbered.map(({ row }) => row);
 }
 
 /** Drop copies, and space the rows that share a time. */

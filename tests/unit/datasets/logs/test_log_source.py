@@ -8,9 +8,9 @@ from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, TEST, TRAINING, KnownSides, make_entries
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, StableHoldOut
-from edgetrain.datasets.logs.source import LogSource
 from edgetrain.datasets.one_client import make_reader_task
-from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.opening import FolderOptions, open_folder
+from edgetrain.datasets.tables.files import TableOptions
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs import Windows
 from edgetrain.tasks.example_identity import hash_rows
@@ -40,7 +40,11 @@ def open_logs(folder, hold_out=NO_TEST, labels=("sit", "walk"), given=None, **op
         client=ClientSettings(),
         preprocessing={INPUT_KIND: SETTINGS.to_json()},
     )
-    return LogSource(make_reader_task(spec), Tables(folder, TableOptions(**options)), hold_out, given or {})
+    tables = TableOptions(**options)
+    chosen = FolderOptions(
+        owner=tables.owner, clients=tables.clients, hold_out=hold_out, tables=tables, input_options=given or {}
+    )
+    return open_folder(folder, chosen).source(make_reader_task(spec))
 
 
 def collect_rows(parts, *, held_out):

@@ -6,14 +6,17 @@ from datetime import datetime, timedelta
 import numpy as np
 import pytest
 
+from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.survey import measure_period, survey_clock
-from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.datasets.tables.files import TableOptions
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs import Windows
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.logs import encode
 from edgetrain.inputs.logs.cutter import Cut
+from edgetrain.inputs.logs.files import WHOLE
 from edgetrain.inputs.logs.reader import LogReader
+from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.tables.reading import Reading, read_table
 
 SETTINGS = Windows(channels=("a",), rate=10, length=16, hop=12)
@@ -62,7 +65,7 @@ def test_each_notation_gives_the_same_windows_in_the_logs_own_time(tmp_path, nam
     streamed = Cut.join([*(reader.feed(table.rows(slice(at, at + 3))) for at in range(0, 104, 3)), reader.finish()])
     np.testing.assert_array_equal(streamed.x, EXPECTED)
     assert reader.format_time(streamed.starts[1]) == start
-    clock = survey_clock(Tables(path, TableOptions()), 1.6, None, None)
+    clock = survey_clock(Logs([Log("log", {WHOLE: path}, "one", "one")], TableOptions(), Sensors()), 1.6, None, None)
     assert (clock.column, clock.rate) == (name, 10)
 
 
@@ -102,7 +105,7 @@ def test_a_refusal_names_its_cause(text, options, message):
 def test_no_rate_is_taken_from_times_that_are_rounded_away_or_those_of_bursts(tmp_path, write):
     (path := tmp_path / "day.csv").write_text(write_log(write=write, rows=range(1300)))
     with pytest.raises(DataFileInvalid, match="--ignore-column time and --rate"):
-        survey_clock(Tables(path, TableOptions()), 1.6, None, None)
+        survey_clock(Logs([Log("log", {WHOLE: path}, "one", "one")], TableOptions(), Sensors()), 1.6, None, None)
 
 
 @pytest.mark.parametrize("writing", ["rounded", "jitter", "packets", "lost rows"])

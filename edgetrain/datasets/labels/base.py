@@ -1,0 +1,81 @@
+"""What a user says about the labels of files, and what one way of reading them gives."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from edgetrain.common.text.names import listed, merge_spellings, plain
+from edgetrain.datasets.splits import Split
+from edgetrain.errors import DataFileInvalid
+
+#: The values of `--labels-from` that are neither a table nor a pattern.
+FOLDERS: Final = "folders"
+NAMES: Final = "names"
+
+
+class UnclearLabels(DataFileInvalid):
+    """The files allow several readings of their labels."""
+
+
+@dataclass(frozen=True)
+class LabelOptions:
+    """The options `--labels-from`, `--label-column` and `--client-column`. The columns are those of a table beside the files."""
+
+    labels_from: str | None = None
+    label_column: str | None = None
+    client_column: str | None = None
+
+    @property
+    def names_columns(self) -> bool:
+        """Whether a column is named, so that the labels have to be in a table."""
+        return self.label_column is not None or self.client_column is not None
+
+
+class Found(NamedTuple):
+    """A file, the split in whose folder it is, and the names of its other folders."""
+
+    path: Path
+    split: Split | None
+    folders: list[str]
+
+
+class FileLabel(NamedTuple):
+    """A file's class, the name of its client if it has one, and its split if a table names that."""
+
+    label: str
+    client: str = ""
+    split: Split | None = None
+
+
+@dataclass(frozen=True)
+class Labelling:
+    """One way to read the labels of a folder's files.
+
+    Attributes:
+        labels_from: the value of `--labels-from` that chooses it.
+        place: where the classes are, to follow "The classes are".
+        lack: what the files without a label have in common, to follow "Skipped images".
+        labels: those of the other files.
+        tables: the tables that it has read, each with its rows that name no file.
+    """
+
+    labels_from: str
+    place: str
+    lack: str
+    labels: Mapping[Path, FileLabel]
+    tables: Mapping[Path, list[str]] = field(default_factory=dict)
+
+    def list_classes(self) -> list[str]:
+        """Return the classes, each in one spelling."""
+        return [*merge_spellings(one.label for one in self.labels.values())]
+
+    def describe(self) -> str:
+        """Say where the classes are, and name some."""
+        return f"{self.place} ({listed(self.list_classes())})"
+
+    def agrees_with(self, other: "Labelling") -> bool:
+        """Return whether both divide their common files into the same classes, whatever they call them."""
+        common = self.labels.keys() & other.labels.keys()
+        pairs = {(plain(self.labels[path].label), plain(other.labels[path].label)) for path in common}
+        return len(pairs) == len({own for own, _ in pairs}) == len({theirs for _, theirs in pairs})

@@ -1,0 +1,158 @@
+"""Choose how the labels of a folder's files are read: as the user says, as the task's classes show, or in the only likely way."""
+
+import re
+import shlex
+from collections import Counter
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Final
+
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.paths import from_home
+from edgetrain.datasets.labels.base import FOLDERS, NAMES, Found, Labelling, LabelOptions, UnclearLabels
+from edgetrain.datasets.labels.paths import EXAMPLES, label_by_names, label_by_pattern
+from edgetrain.datasets.labels.tables import FileFinder, FileTable, label_by_tables, read_file_table
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.tables.spec import ENDINGS
+
+#: The tables nearest to the top that are searched for the names of the files.
+MAX_TABLES: Final = 20
+#: Names with digits are classes only if each has so many files on average. Otherwise they may be the ids of altered copies.
+MIN_FILES_OF_NUMBERED: Final = 10
+#: Classes with a subfolder for each recording.
+OUTER_FOLDERS: Final = "{class}/*/*"
+DIGITS: Final = re.compile(r"\d+")
+WORD: Final = re.compile(r"[^\W_]+")
+
+
+def advise_labels_from() -> str:
+    """Return the option that names the place of the classes, with its values, to follow "expected"."""
+    return f"{option('labels_from')} with {FOLDERS}, {NAMES}, a table that lists the files, or a pattern such as {EXAMPLES}"
+
+
+@dataclass(frozen=True)
+class LabelSearch:
+    """The `files` of a folder that need labels, and its `other_files`. `classes` are the task's, if it exists.
+
+    If the files `are_logs`, a class may have a single one, and their folders may be mere recordings or clients.
+    """
+
+    folder: Path
+    files: Sequence[Found]
+    other_files: Sequence[Path]
+    options: LabelOptions
+    classes: Collection[str]
+    are_logs: bool
+
+    def read_as_told(self) -> Labelling | None:
+        """Return the labels as the options say; None if they say nothing, or name the folders.
+
+        Raises:
+            UsageError: an option is invalid, or does not fit the files.
+        """
+        given = self.options.labels_from
+        if given is None:
+            if not self.options.names_columns:
+                return None
+            if self.tables:
+                return label_by_tables(self.folder, self.tables, self.options, self.classes)
+            raise DataFileInvalid(
+                f"{self.folder} has no table that lists its files, so no column can be read: expected "
+                f"{option('labels_from')} with the table's path"
+            )
+        if given not in (FOLDERS, NAMES) and "{" not in given:
+            path = next((path for path in (self.folder / given, from_home(given)) if path.is_file()), None)
+            if path is None:
+                raise UsageError(f"there is no table {given}: expected {advise_labels_from()}")
+            table = read_file_table(path, self._finder, self.options)
+            return label_by_tables(self.folder, [table], self.options, self.classes)
+        if self.options.names_columns:
+            unused = option("label_column" if self.options.label_column else "client_column")
+            raise UsageError(f"{unused} cannot be combined with {option('labels_from', given)}: leave one out")
+        if given == FOLDERS:
+            return None
+        return label_by_names(self.files) if given == NAMES else label_by_pattern(self.files, given)
+
+    def choose(self, by_folders: Labelling) -> Labelling:
+        """Return the labels that fit the task's classes, or for a new task the likely ones. The default is `by_folders`.
+
+        Raises:
+            DataFileInvalid: two readings are possible; or none is, for logs.
+        """
+        if self.options.labels_from == FOLDERS or 2 * self._count_known(by_folders) > len(self.files):
+            return by_folders
+        others = [label_by_names(self.files)]
+        if self.are_logs:
+            others.append(label_by_pattern(self.files, OUTER_FOLDERS))
+        has_folders = _has_classes(by_folders) if self.are_logs else len(by_folders.list_classes()) > 1
+        by_tables = []
+        if self.tables and (not has_folders or any(one.list_label_columns(self.classes) for one in self.tables)):
+            by_tables.append(label_by_tables(self.folder, self.tables, self.options, self.classes))
+        if self.classes:
+            return max([by_folders, *by_tables, *others], key=self._count_known)
+        likely = [by_folders] if has_folders else []
+        likely += by_tables
+        if self._are_names_likely(others[0], by_folders if has_folders else None):
+            likely.append(others[0])
+        if self.are_logs and _has_classes(others[1]) and not (has_folders and _share_classes(by_folders)):
+            likely.append(others[1])
+        return self._require_one(likely) if likely or self.are_logs else by_folders
+
+    @cached_property
+    def tables(self) -> list[FileTable]:
+        """The tables that list the files, if together they name most of them. Text files need `--labels-from`."""
+        paths = [path for path in self.other_files if path.suffix.lower() in {*ENDINGS} - {".txt"}]
+        tables = []
+        for path in sorted(paths, key=lambda path: len(path.parts))[:MAX_TABLES]:
+            with suppress(DataFileInvalid):  # it is something else, and is named among the skipped files
+                tables.append(read_file_table(path, self._finder, self.options))
+        named = {file for table in tables for file in table.files} - {None}
+        return tables if 2 * len(named) > len(self.files) or self.options.names_columns else []
+
+    @cached_property
+    def _finder(self) -> FileFinder:
+        return FileFinder(self.folder, [one.path for one in self.files])
+
+    def _count_known(self, labelling: Labelling) -> int:
+        """Return how many files get the name of one of the task's classes."""
+        known = {*map(plain, self.classes)}
+        return sum(plain(one.label) in known for one in labelling.labels.values())
+
+    def _are_names_likely(self, by_names: Labelling, by_folders: Labelling | None) -> bool:
+        """Return whether the files seem to be named after classes. Beside folders of classes, most names have to be in several."""
+        classes = by_names.list_classes()
+        if not _has_classes(by_names) or (by_folders is not None and not _share_classes(by_names)):
+            return False
+        if any(map(DIGITS.search, classes)) and len(self.files) < MIN_FILES_OF_NUMBERED * len(classes):
+            return False
+        if all("." in one.path.stem for one in self.files) and len(self.files) > len(classes):
+            return True
+        words = Counter(word for name in classes for word in {*WORD.findall(plain(name))})
+        # In anna_walk and ben_walk, only a part is the class.
+        return self.are_logs and (by_folders is not None or len(words) == words.total())
+
+    def _require_one(self, likely: Sequence[Labelling]) -> Labelling:
+        if not likely:
+            raise DataFileInvalid(
+                f"{self.folder} does not show the classes of its files: expected {advise_labels_from()}"
+            )
+        if all(map(likely[0].agrees_with, likely[1:])):
+            return likely[0]
+        places = ", or ".join(one.describe() for one in likely)
+        options = " or ".join(option("labels_from", shlex.quote(one.labels_from)) for one in likely)
+        raise UnclearLabels(f"{self.folder}: the classes may be {places}: expected {options}")
+
+
+def _has_classes(labelling: Labelling) -> bool:
+    """Return whether the labels differ in more than a number, unlike `take1` and `take2`."""
+    return len({DIGITS.sub("", plain(one.label)) for one in labelling.labels.values()}) > 1
+
+
+def _share_classes(labelling: Labelling) -> bool:
+    """Return whether most classes are at several clients."""
+    clients = Counter(label for label, _ in {(plain(one.label), one.client) for one in labelling.labels.values()})
+    return 2 * sum(count > 1 for count in clients.values()) > len(clients)

@@ -1,0 +1,86 @@
+"""Read the labels of files from their folders, from their names, or by a pattern such as `{class}_{client}_*`."""
+
+import re
+import unicodedata
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.labels.base import FOLDERS, NAMES, FileLabel, Found, Labelling
+from edgetrain.errors import DataFileInvalid, UsageError
+
+CLASS: Final = "{class}"
+CLIENT: Final = "{client}"
+#: The parts of a pattern that are not plain text. Each further one multiplies the time that a mismatch takes.
+FIELD: Final = re.compile(r"(\{[^{}]*\}|\*+)")
+MAX_FIELDS: Final = 10
+EXAMPLES: Final = "'{class}_{client}_*' or '*{walk,run}*'"
+
+
+def label_by_folders(files: Sequence[Found], *, has_owners: bool) -> Labelling:
+    """Read `CLASS/`, or `CLIENT/CLASS/` if the folder `has_owners`."""
+    labels = {
+        path: FileLabel(folders[has_owners], folders[0] if has_owners else "")
+        for path, _, folders in files
+        if len(folders) > has_owners
+    }
+    place = "the subfolders" if has_owners else "the folders"
+    return Labelling(FOLDERS, place, "outside the folders of classes", labels)
+
+
+def label_by_names(files: Sequence[Found]) -> Labelling:
+    """Read `CLASS.ext` and `CLASS.ID.ext`. If the files are in several folders, these are their clients."""
+    tops = {path: folders[0] if folders else "" for path, _, folders in files}
+    has_owners = all(tops.values()) and len({*tops.values()}) > 1
+    labels = {path: FileLabel(path.name.partition(".")[0], top if has_owners else "") for path, top in tops.items()}
+    return Labelling(NAMES, "in the names of the files", "without a class", labels)
+
+
+def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
+    """Match a pattern with the end of each path, with or without its ending.
+
+    Raises:
+        UsageError: the pattern is invalid.
+        DataFileInvalid: a path has two of the classes that the pattern lists.
+    """
+    expressions = _compile_pattern(pattern)
+    labels = {}
+    for path, _, folders in files:
+        name = path.name if pattern.lower().endswith(path.suffix.lower()) else path.stem
+        text = unicodedata.normalize("NFC", "/".join([*folders, name]))
+        matches = {word: match for word, one in expressions.items() if (match := one.fullmatch(text))}
+        if not matches:
+            continue
+        longest = max(matches, key=len)
+        if any(plain(word) not in plain(longest) for word in matches):
+            raise DataFileInvalid(f"{path} has the classes {listed([*matches])}: expected one; rename it")
+        fields = matches[longest].groupdict()
+        labels[path] = FileLabel(longest or fields["label"], fields.get("client", ""))
+    return Labelling(pattern, f"those of the pattern {pattern}", f"that do not match {pattern}", labels)
+
+
+def _compile_pattern(pattern: str) -> dict[str, re.Pattern[str]]:
+    """Return a regular expression for each class that a pattern lists, or one under an empty name for `{class}`."""
+    parts = FIELD.split(unicodedata.normalize("NFC", pattern))
+    fields = parts[1::2]
+    of_class = [field for field in fields if field.startswith("{") and field != CLIENT]
+    words = [word.strip() for field in of_class for word in field[1:-1].split(",")]
+    is_valid = of_class == [CLASS] or (len(of_class) == 1 and len(words) > 1 and all(words))
+    if not is_valid or fields.count(CLIENT) > 1 or len(fields) > MAX_FIELDS:
+        raise UsageError(
+            f"{option('labels_from')} is {pattern!r}: expected a pattern with {CLASS} or a list of the classes, perhaps with "
+            f"{CLIENT} and a few *, such as {EXAMPLES}"
+        )
+
+    def translate(part: str, word: str) -> str:
+        if part in of_class:
+            return re.escape(word) or "(?P<label>[^/]+?)"
+        if part == CLIENT:
+            return "(?P<client>[^/]+?)"
+        return ".*?" if part.startswith("*") else re.escape(part)
+
+    return {
+        word: re.compile("(?:.*/)?" + "".join(translate(part, word) for part in parts), re.IGNORECASE)
+        for word in ([""] if of_class == [CLASS] else words)
+    }

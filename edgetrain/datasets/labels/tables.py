@@ -1,0 +1,148 @@
+"""Read the labels of files from tables that have a row for each file."""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.labels.base import FileLabel, Labelling, LabelOptions, UnclearLabels
+from edgetrain.datasets.splits import SPLIT_NAMES, Split, recognise_split
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.tables.cells import is_number, read_cell_text
+from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.table import Table
+
+LABEL_COLUMNS: Final = (*USUAL, "category")
+CLIENT_COLUMN: Final = "client"
+#: The names by which a header is recognised, and the column of the files among several that fit.
+FILE_COLUMNS: Final = ("file", "filename", "file_name", "fname", "path", "name", "image", "id")
+
+
+class FileFinder:
+    """Finds a file by any end of its path, with or without its ending."""
+
+    def __init__(self, folder: Path, paths: Collection[Path]) -> None:
+        #: None for an end that several files share.
+        self._files: dict[str, Path | None] = {}
+        for path in paths:
+            relative = path.relative_to(folder)
+            for key in {*_list_ends(relative.as_posix()), *_list_ends(relative.with_suffix("").as_posix())}:
+                self._files[key] = None if key in self._files else path
+
+    def find(self, text: str, beside: str) -> Path | None:
+        """Return the only file that a cell names. `beside` is the name of the table's folder."""
+        ends = _list_ends(f"{beside}/{text}".replace("\\", "/")) if text else ()
+        return next((self._files[end] for end in ends if end in self._files), None)
+
+
+@dataclass(frozen=True)
+class FileTable:
+    """A table whose column at `place` names files. `files` has that of each row, if it is there."""
+
+    path: Path
+    table: Table
+    place: int
+    files: list[Path | None]
+
+    def read_texts(self, place: int) -> list[str]:
+        """Return the cells of a column as text."""
+        return [*map(read_cell_text, self.table.columns[place].tolist())]
+
+    def list_label_columns(self, classes: Collection[str]) -> list[str]:
+        """Return the columns that may have the labels: those with words among the `classes`, or with a usual name."""
+        others = {name: at for at, name in enumerate(self.table.names) if name and at != self.place}
+        words = {plain(name) for name in classes if not is_number(name)}
+        known = [name for name, at in others.items() if not words.isdisjoint(map(plain, {*self.read_texts(at)}))]
+        usual = [name for name in known or others if plain(name) in LABEL_COLUMNS]
+        return usual or known
+
+    def read_splits(self) -> list[Split | None] | None:
+        """Return each row's split, if a column has nothing but the names of several splits."""
+        for place in range(len(self.table.names)):
+            splits = [SPLIT_NAMES.get(text.lower()) for text in self.read_texts(place)]
+            if None not in splits and len({*splits}) > 1:
+                return splits
+        return None
+
+
+def read_file_table(path: Path, finder: FileFinder, options: LabelOptions) -> FileTable:
+    """Read a table, and find the column that names the most files.
+
+    Raises:
+        DataFileInvalid: it cannot be read, or names none.
+    """
+    names = (*LABEL_COLUMNS, *FILE_COLUMNS, *filter(None, (options.label_column, options.client_column)))
+    table = read_table(path, Reading(names=names, totals="keep"))
+    if table.has_header and any(finder.find(name, "") and "." in name for name in table.names):
+        table = read_table(path, Reading(header=False, totals="keep"))
+    found = [[finder.find(read_cell_text(cell), path.parent.name) for cell in one.tolist()] for one in table.columns]
+
+    def rank(place: int) -> tuple[int, bool, bool]:
+        name = plain(table.names[place])
+        return len({*found[place]} - {None}), bool(table.numbers(place).words.any()), name in FILE_COLUMNS
+
+    place = max(range(len(found)), key=rank)
+    if not any(found[place]):
+        raise DataFileInvalid(f"{path} names none of the files: expected a column with their names or paths")
+    return FileTable(path, table, place, found[place])
+
+
+def label_by_tables(
+    folder: Path, tables: Sequence[FileTable], options: LabelOptions, classes: Collection[str]
+) -> Labelling:
+    """Return the labels in these tables. `classes` are the task's, if it exists.
+
+    Raises:
+        DataFileInvalid: the column of the labels is missing or unclear, or a file has two classes.
+    """
+    largest = max(tables, key=lambda one: (bool(one.list_label_columns(classes)), len(one.table)))
+    others = [name for at, name in enumerate(largest.table.names) if name and at != largest.place]
+    columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
+    if len(columns) == 1 or largest.list_label_columns(classes):
+        first, *rest = (_read_column(folder, tables, column, options.client_column) for column in columns)
+        if all(map(first.agrees_with, rest)):  # the classes' numbers, and their names
+            return min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
+    raise UnclearLabels(
+        f"{largest.path} lists the files, but does not show which column has their classes: expected "
+        f"{option('label_column')} with one of {listed(columns) or 'its columns'}"
+    )
+
+
+def _read_column(folder: Path, tables: Sequence[FileTable], column: str, client_column: str | None) -> Labelling:
+    """Return the labels in one column. Several tables may be named after their splits."""
+    tables = [one for one in tables if one.table.find(column) is not None] or tables
+    labels: dict[Path, FileLabel] = {}
+    absent: dict[Path, list[str]] = {}
+    for one in tables:
+        table = one.table
+        texts = one.read_texts(table.place(column, f"one for {option('label_column')}"))
+        place = table.find(CLIENT_COLUMN)
+        if client_column is not None:
+            place = table.place(client_column, f"one for {option('client_column')}")
+        clients = [""] * len(table) if place is None else one.read_texts(place)
+        splits = one.read_splits() or [recognise_split(one.path.stem) if len(tables) > 1 else None] * len(table)
+        absent[one.path] = [name for name, file in zip(one.read_texts(one.place), one.files, strict=True) if not file]
+        for row, file in enumerate(one.files):
+            if file is None or not texts[row]:
+                continue
+            if place is not None and not clients[row]:
+                raise DataFileInvalid(f"{table.cell(row, place)}: expected the file's client")
+            earlier = labels.get(file, FileLabel(texts[row]))
+            if plain(earlier.label) != plain(texts[row]):
+                raise DataFileInvalid(
+                    f"{table.where}, {table.unit} {table.lines[row]}: {file.name} is both {earlier.label} and {texts[row]}: "
+                    "expected one class for each file"
+                )
+            labels[file] = FileLabel(texts[row], clients[row], earlier.split or splits[row])
+    names = [(path.relative_to(folder) if path.is_relative_to(folder) else path).as_posix() for path in absent]
+    where = listed(names)
+    return Labelling(names[0], f"in the column {column} of {where}", f"that have no class in {where}", labels, absent)
+
+
+def _list_ends(path: str) -> Iterator[str]:
+    """Yield a path in its plain form, and then without each further folder."""
+    parts = PurePosixPath(plain(path).lstrip("/")).parts
+    return ("/".join(parts[at:]) for at in range(len(parts)))

@@ -1,0 +1,106 @@
+"""The logs of an import, each as one table with a column for every channel and one for its labels."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from copy import deepcopy
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.arrays.client_files import hash_file
+from edgetrain.datasets.tables.files import TableOptions, Tables
+from edgetrain.inputs.logs.files import LogFiles, read_log
+from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.tables.reading import Reading
+from edgetrain.inputs.tables.stacking import set_column
+from edgetrain.inputs.tables.table import Table
+
+
+@dataclass(frozen=True)
+class Log:
+    """A log in a folder.
+
+    Attributes:
+        key: its name in the description of the data set.
+        files: one, or one for each sensor.
+        client: its client's id.
+        origin: the file or folder of its client, also if all logs are read for one owner.
+        label: the class of all its rows, unless a column has their labels.
+        is_test: whether it is in the data's own test set.
+    """
+
+    key: str
+    files: LogFiles
+    client: str
+    origin: str
+    label: str | None = None
+    is_test: bool = False
+
+    def describe(self) -> str:
+        """Return the hashes of its files, and what its path or a table has added to them."""
+        parts = [*map(hash_file, self.files.values())]
+        if self.label is not None:
+            parts += [self.label, self.client, "test" if self.is_test else "train"]
+        return " ".join(parts)
+
+
+class Logs(Tables):
+    """Logs in files or in DataFrames. `label_reason` says where the classes are, unless they are in a column."""
+
+    def __init__(
+        self,
+        given: Sequence[Log] | Mapping[str, Any],
+        options: TableOptions,
+        sensors: Sensors,
+        remarks: Remarks | None = None,
+        label_reason: str = "",
+    ) -> None:
+        """`remarks` name the files that are left out."""
+        super().__init__(given if isinstance(given, Mapping) else {}, options)
+        self._logs = () if isinstance(given, Mapping) else given
+        self._remarks = remarks
+        self._last_log: Log | None = None
+        self.sensors = sensors
+        self.label_reason = label_reason
+        #: Whether the data have their own test set.
+        self.has_test = any(log.is_test for log in self._logs)
+
+    def __len__(self) -> int:
+        """Return the number of clients that the logs are named after."""
+        return len({log.client for log in self._logs}) or super().__len__()
+
+    def hashes(self) -> Mapping[str, str]:
+        """Return what identifies each log."""
+        return {log.key: log.describe() for log in self._logs} or super().hashes()
+
+    def remarks(self) -> Remarks:
+        """Return new remarks, which name the files that are left out."""
+        return super().remarks() if self._remarks is None else deepcopy(self._remarks)
+
+    def find_origin(self, table: Table) -> str:
+        """Return the file or folder of the client to which the log that was read last belongs."""
+        return table.name if self._last_log is None else self._last_log.origin
+
+    @property
+    def last_file(self) -> Path | None:
+        """The first file of the log that was read last."""
+        return None if self._last_log is None else next(iter(self._last_log.files.values()))
+
+    @property
+    def is_last_a_test(self) -> bool:
+        """Whether the log that was read last is in the data's own test set."""
+        return self._last_log is not None and self._last_log.is_test
+
+    def _read_all(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
+        for client, table in super()._read_all(reading, remarks):
+            yield client, self.sensors.spread_rows(table)
+        for log in self._logs:
+            self._last_log = log
+            table = read_log(log.files, reading, self.sensors)
+            if log.label is not None or len(log.files) > 1:
+                table = replace(table, name=log.key)
+            if log.label is not None and (column := self.options.label_column):
+                if table.find(column) is not None:
+                    remarks.name(f"Skipped the column {column}, because the whole log has one class", log.key)
+                table = set_column(table, column, log.label)
+            yield log.client, table

@@ -1,0 +1,44 @@
+"""Find the column of a log's labels, if the user names none. An axis of a sensor is never taken for it."""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.text.names import plain
+from edgetrain.datasets.tables.survey import MAX_WHOLE
+from edgetrain.inputs.logs.axes import group_axes
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.table import Table
+
+UNIT: Final = re.compile(r"[(\[](.+)[)\]]$")
+
+
+def find_usual_column(log: Table, places: Sequence[int]) -> int | None:
+    """Return the one of these columns that is named like labels."""
+    return next((at for usual in USUAL for at in places if plain(log.names[at]) == usual), None)
+
+
+def may_have_classes(log: Table, place: int) -> bool:
+    """Return whether a column has words or a few whole numbers, which mostly stay for a window's length."""
+    numbers = log.numbers(place)
+    if numbers.gaps.all() or (numbers.words.any() and Notation.detect(log, place) not in (None, Notation())):
+        return False
+    cells, codes = distinct(log.columns[place])
+    if np.count_nonzero(np.diff(codes)) * limits.MIN_WINDOW_SAMPLES > len(log):
+        return False
+    if numbers.words.any():
+        return True
+    are_whole = not (numbers.values[~numbers.gaps] % 1).any()
+    return are_whole and len(cells) <= MAX_WHOLE and not is_axis(log, place)
+
+
+def is_axis(log: Table, place: int) -> bool:
+    """Return whether a column is named as one of a sensor's axes, or has their unit in brackets, as their magnitude has."""
+    axes = {at for group in group_axes(log.names) if len(group) > 1 for at in group}
+    units = {unit for at in axes for unit in UNIT.findall(log.names[at])}
+    return log.has_header and (place in axes or not units.isdisjoint(UNIT.findall(log.names[place])))

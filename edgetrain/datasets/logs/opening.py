@@ -1,0 +1,274 @@
+"""Open a folder as logs: join the files of sensors, leave out side files, and find the labels in a column or around the files."""
+
+from collections.abc import Collection, Mapping, Sequence
+from copy import deepcopy
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
+from edgetrain.datasets.arrays.client_files import ClientFolder, list_client_files
+from edgetrain.datasets.class_layout import CLIENTS, ClassFiles, Layout, sort_files
+from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.logs.files import Log, Logs
+from edgetrain.datasets.logs.label_columns import find_usual_column, is_axis, may_have_classes
+from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
+from edgetrain.datasets.logs.survey import find_clock
+from edgetrain.datasets.opening import Folder
+from edgetrain.datasets.splits import Split
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.declarations import require_settings
+from edgetrain.inputs.logs.files import SIDE_FILES, LogFiles, LogFolder
+from edgetrain.inputs.logs.reader import make_reading
+from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.times import list_named_clocks
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.reading import Reading, read_table
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.table import Table
+from edgetrain.tasks.base import Task, advise_generating
+
+LOG_FILES: Final = ClassFiles(noun="logs", example="log.csv", endings=ENDINGS, are_logs=True)
+
+
+def open_logs(folder: Folder, task: Task) -> Logs:
+    """Return the logs for a task. Those without its label column get the classes of their paths, or of a table.
+
+    Raises:
+        UsageError: they do not fit the task or the options.
+    """
+    settings = require_settings(task, Windows)
+    has_classes = task.kind == "classification"
+    given = folder.options.tables.label_column
+    label = given or (task.label_column if has_classes else task.labels[0])
+    if given is None and folder.options.owner is not None:
+        label = task.preprocessing.get(LABEL_COLUMN) or label
+    named = parse_sensors(folder.options.input_options.get("sensors"))
+    if named is not None and {*map(plain, named)} != {*map(plain, settings.sensors)}:
+        own = listed(settings.sensors) or "none"
+        raise UsageError(
+            f"{option('sensors')} is for a new task: task {task.name} has {own}. {advise_generating(task)}"
+        )
+    if not has_classes and folder.options.labels.labels_from is not None:
+        raise UsageError(f"{option('labels_from')} gives classes, and task {task.name} predicts numbers: leave it out")
+    reading = make_reading(settings, replace(folder.options.tables.reading, words=task.labels))
+    opener = _Opener(
+        folder, replace(reading, names=(*reading.names, label), header=folder.options.tables.reading.header)
+    )
+    opener.find_logs(Sensors.from_settings(settings, label, *(() if has_classes else task.labels)), settings.channels)
+    if has_classes and (logs := opener.try_file_labels(label, task.labels)) is not None:
+        return logs
+    return opener.label_by_column(label if has_classes or len(task.labels) == 1 else given)
+
+
+def open_new_logs(folder: Folder) -> Logs:
+    """Return the logs from which a task is generated. Their options name the label column.
+
+    Raises:
+        UsageError: they do not show their sensors or their labels; the message names the options that do.
+    """
+    given = folder.options.tables
+    opener = _Opener(folder, replace(given.reading, names=(*USUAL, *filter(None, [given.label_column])), is_log=True))
+    first = opener.find_sensors()
+    if given.label_column is not None or folder.options.labels.labels_from is not None:
+        label = given.label_column or USUAL[0]
+        logs = opener.try_file_labels(label, folder.options.classes)
+        return opener.label_by_column(label) if logs is None else logs
+    places = opener.list_free_columns(first)
+    if (usual := find_usual_column(first, places)) is not None:
+        return opener.label_by_column(first.names[usual])
+    with_classes = [first.names[at] for at in places if may_have_classes(first, at)]
+    last = first.names[places[-1]] if places else ""
+    if with_classes == [last]:
+        return opener.label_by_column(last)
+    remedy = option("label_column")
+    if opener.may_have_file_labels:
+        remedy += f", or {advise_labels_from()}"
+    if with_classes:
+        raise DataFileInvalid(f"{first.where}: the labels may be in {listed(with_classes)}: expected {remedy}")
+    may_be_label = len(places) > 1 and not is_axis(first, places[-1])
+    if not first.has_header and opener.has_only_subfolders:
+        may_be_label = False
+    if opener.may_have_file_labels and not may_be_label:
+        return opener.label_by_files(USUAL[0], folder.options.classes)
+    if may_be_label and first.has_header and not opener.may_have_file_labels:
+        return opener.label_by_column(last)
+    raise DataFileInvalid(f"{first.where} has only measurements, and no column of classes: expected {remedy}")
+
+
+def open_without_task(folder: Folder) -> Tables:
+    """Return an owner's tables before the task is known. They are logs if they have a clock, or a setting that only logs have.
+
+    Raises:
+        DataFileInvalid: see `ClientFolder`.
+    """
+    options = folder.options
+    opener = _Opener(folder, replace(options.tables.reading, names=USUAL))
+    opener.find_logs(Sensors())
+    if options.input_options or opener.has_clock():
+        return opener.label_by_column(options.tables.label_column)
+    return folder.tables
+
+
+class _Opener:
+    """The steps of opening a folder, or DataFrames. `reading` finds the headers."""
+
+    def __init__(self, folder: Folder, reading: Reading) -> None:
+        given = folder.options
+        tables = given.tables
+        self._folder = folder
+        self._top = folder.path.parent if folder.path.is_file() else folder.path
+        self._options = replace(
+            tables, reading=replace(tables.reading, is_log=True), clients=given.clients, owner=given.owner
+        )
+        roles = tables.label_column, tables.client_column, tables.person_column, given.input_options.get("time_column")
+        #: The columns that the options give a role.
+        self._taken = (*filter(None, roles), *tables.ignored)
+        self._reading = replace(reading, names=(*reading.names, *self._taken))
+        self._remarks = Remarks()
+        files = {} if folder.frames else list_client_files(folder.path, ENDINGS, given.owner, self._remarks)
+        self._files = LogFolder(files, self._reading)
+        self._sensors = Sensors()
+        self._logs: dict[str, LogFiles] = {}
+
+    @property
+    def may_have_file_labels(self) -> bool:
+        """Whether there are several logs in files, so that each could have a class."""
+        return len(self._logs) > 1
+
+    @property
+    def has_only_subfolders(self) -> bool:
+        """Whether no log is at the top of the folder."""
+        return all("/" in name for name in self._logs)
+
+    def has_clock(self) -> bool:
+        """Return whether the first log has a clock."""
+        head = self._files.read_head(_get_first(next(iter(self._logs.values()))))
+        return head is not None and len(head) >= limits.MIN_WINDOW_SAMPLES and find_clock(head, ()) is not None
+
+    def find_logs(self, sensors: Sensors, channels: Collection[str] = ()) -> None:
+        """Sort the files into the logs of these sensors."""
+        self._sensors = replace(sensors, shared=(*sensors.shared, *self._taken))
+        self._logs = self._files.find_logs(self._sensors, channels, self._remarks)
+
+    def find_sensors(self) -> Table:
+        """Find the sensors of a new task, and its logs. Return the first table as it is written."""
+        given = parse_sensors(self._folder.options.input_options.get("sensors"))
+        sensors = Sensors(find_sensor_files(self._files, given))
+        first = self._read_first(self._files.find_logs(sensors, (), Remarks()))
+        if not sensors.names:
+            sensors = find_sensor_column(first, (*self._taken, *USUAL), given)
+        if (clock := find_clock(first, self._taken)) is not None:
+            sensors = replace(sensors, shared=(first.names[clock],))
+        self.find_logs(sensors)
+        return first
+
+    def list_free_columns(self, table: Table) -> list[int]:
+        """Return the positions of the named columns that have no role yet."""
+        roles = [*self._sensors.shared, SAMPLE_WEIGHT]
+        if self._sensors.names:
+            roles.append(self._sensors.column)
+        taken = {*map(table.find, roles), *list_named_clocks(table, ())}
+        return [at for at, name in enumerate(table.names) if name and at not in taken]
+
+    def label_by_column(self, column: str | None) -> Logs:
+        """Return the logs, whose labels are in a column. Each file and each folder at the top is a client."""
+        options = replace(self._options, label_column=column)
+        sensors = replace(self._sensors, shared=(*self._sensors.shared, *filter(None, [column])))
+        if self._folder.frames:
+            return Logs(self._folder.frames, options, sensors)
+        by_first = {_get_first(files): files for files in self._logs.values()}
+        listing = dict(zip(self._logs, by_first, strict=True)), self._remarks
+        found = self._folder.refuse_unused_test(ClientFolder(self._folder.path, ENDINGS, options.owner, listing))
+        logs = [Log(key, by_first[path], found.clients[key], found.origins[path]) for key, path in found.files.items()]
+        are_clients = options.client_column is None and options.clients is None
+        return Logs(logs, options, sensors, found.remarks(are_clients=are_clients))
+
+    def try_file_labels(self, column: str, classes: Sequence[str]) -> Logs | None:
+        """Return the result of `label_by_files` if the user asks for it, or if it fits logs that lack the column."""
+        if self._folder.options.labels.labels_from is not None:
+            if self._folder.frames:
+                raise UsageError(f"{option('labels_from')} is for files: expected a column of labels in each DataFrame")
+            return self.label_by_files(column, classes)
+        with_column = {name for name, files in self._logs.items() if self._has_column(files, column)}
+        # A device keeps its own examples, which have the column, among its owner's.
+        if len(with_column) == len(self._logs) or (with_column and self._options.owner is None):
+            return None
+        heads = (self._files.read_head(path) for path in self._list_side_files())
+        if any(head is not None and head.find(column) is not None for head in heads):
+            return self.label_by_files(column, classes, with_column)
+        if self._options.label_column is not None:
+            return None
+        try:
+            layout = self._sort(classes, with_column)
+        except DataFileInvalid:  # the refusal of the missing column follows, which names both options
+            return None
+        # Clients are often numbered, so a number alone shows no class.
+        words = {plain(name) for name in classes if layout.tables or not is_number(name)}
+        if words.isdisjoint(plain(one.label) for one in layout.files):
+            return None
+        return self.label_by_files(column, classes, with_column)
+
+    def label_by_files(self, column: str, classes: Sequence[str], with_column: Collection[str] = ()) -> Logs:
+        """Return the logs with the classes of their paths or of a table in a new column, except those `with_column`."""
+        layout = self._sort(classes, with_column)
+        owner, clients = self._options.owner, self._options.clients
+        logs = [Log(name, self._logs[name], owner or "", name) for name in sorted(with_column)]
+        for one in layout.files:
+            name = one.path.relative_to(self._top).as_posix()
+            client = one.client if layout.has_owners else owner or "all"
+            logs.append(Log(name, self._logs[name], client, one.origin, one.label, one.split is Split.TEST))
+        if owner is None and not layout.has_owners:
+            clients = clients or min(CLIENTS, sum(not log.is_test for log in logs))
+        remarks = deepcopy(self._remarks)
+        for name, path in self._files.files.items():
+            if path in layout.tables:
+                remarks.drop(SIDE_FILES, name)
+        for sentence in layout.remarks.sentences():
+            remarks.state(sentence)
+        options = replace(self._options, label_column=column, client_column=None, clients=clients)
+        sensors = replace(self._sensors, shared=(*self._sensors.shared, column))
+        return Logs(sorted(logs, key=lambda log: log.client), options, sensors, remarks, layout.reason)
+
+    def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
+        return sort_files(
+            self._top,
+            [self._top / name for name in self._logs if name not in with_column],
+            self._list_side_files(),
+            LOG_FILES,
+            clients=self._options.clients,
+            owner=self._options.owner,
+            classes=Classes(classes) if classes else None,
+            options=self._folder.options.labels,
+        )
+
+    def _list_side_files(self) -> list[Path]:
+        used = {path for files in self._logs.values() for path in files.values()}
+        return [path for path in self._files.files.values() if path not in used]
+
+    def _has_column(self, files: LogFiles, column: str) -> bool:
+        return any(
+            head is not None and head.find(column) is not None for head in map(self._files.read_head, files.values())
+        )
+
+    def _read_first(self, logs: Mapping[str, LogFiles]) -> Table:
+        """Return the first table with rows. One that cannot be read comes last, because a pattern may leave it out."""
+        paths = sorted(map(_get_first, logs.values()), key=lambda path: self._files.read_head(path) is None)
+        tables = (read_table(path, self._reading) for path in paths)
+        if self._folder.frames:
+            tables = (table for _, table in Tables(self._folder.frames, self._options).read(self._reading, Remarks()))
+        if (first := next(filter(len, tables), None)) is None:
+            raise DataFileInvalid(f"{self._folder.path} has no rows: expected at least one whole window")
+        return first
+
+
+def _get_first(files: LogFiles) -> Path:
+    return next(iter(files.values()))

@@ -1,0 +1,139 @@
+"""Find out whether several sensors make the logs from which a task is generated."""
+
+import re
+import shlex
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from pathlib import PurePosixPath
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.datasets.logs.survey import find_clock
+from edgetrain.datasets.public_values import parse_names
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.logs.files import LogFolder, list_measurements, split_sensor
+from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.clocks import are_unix_times
+from edgetrain.inputs.tables.table import Table
+
+#: The value of `--sensors` for logs that are not joined.
+NONE: Final = "none"
+#: Kinds of sensors, as files and cells call them.
+KIND: Final = re.compile(
+    r"(?<![a-z])(?:acc(?:el(?:erometer|eration)?)?|gyr(?:o(?:scope)?)?|mag(?:n|netometer|netic)?|gravity|orientation"
+    r"|baro(?:meter)?|pressure|temp(?:erature)?|humidity|heart[ _]?rate|hr|pulse|ecg|emg|eda|ppg|bvp)(?![a-z])",
+    re.IGNORECASE,
+)
+#: The names of a column that says which sensor has written a row.
+COLUMN: Final = re.compile(r"sensor([ _-]?(type|name|id))?")
+#: A column's words take turns if they change in this share of the rows.
+MIN_CHANGES: Final = 0.9
+
+
+def parse_sensors(given: str | Sequence[str] | None) -> tuple[str, ...] | None:
+    """Return the names of `--sensors`, if it is given, or raise `UsageError`."""
+    if given is None:
+        return None
+    return () if plain(str(given)) == NONE else parse_names(option("sensors"), given)
+
+
+def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[str, ...]:
+    """Return the sensors that have a file each: those of `--sensors`, or kinds of sensors in paths that are otherwise equal.
+
+    Raises:
+        DataFileInvalid: files with other names may be the sensors of one log.
+    """
+    names = [name for name, path in folder.files.items() if _has_measurements(folder.read_head(path))]
+    kinds = {plain(kind): kind for name in names for kind in KIND.findall(name)}
+    by_log = defaultdict[str, set[str]](set)
+    for name in names:
+        if found := split_sensor(name, kinds.values() if given is None else given):
+            by_log[found[1]].add(found[0])
+    if given is not None:
+        return tuple(given) if {*given} in by_log.values() else ()
+    if groups := Counter(tuple(sorted(sensors)) for sensors in by_log.values() if len(sensors) > 1):
+        return groups.most_common(1)[0][0]
+    _refuse_simultaneous_files(folder, names)
+    return ()
+
+
+def find_sensor_column(log: Table, taken: Collection[str], given: Sequence[str] | None) -> Sensors:
+    """Return the sensors that a column names, if any does. `taken` are the columns that have another role.
+
+    Raises:
+        UsageError: no column has the `given` sensors, or the words of a column may be sensors or clients.
+    """
+    others = {*map(log.find, taken)}
+    for place, name in enumerate(log.names if given is None or given else ()):
+        top = log.rows(slice(limits.MAX_WINDOW_SAMPLES))
+        if not name or place in others or len(distinct(top.columns[place])[0]) > limits.MAX_LOG_CHANNELS:
+            continue
+        cells, codes = distinct(log.columns[place])
+        values = sorted({plain(text): text for text in map(read_cell_text, cells) if text}.values())
+        if given:
+            if {*map(plain, given)} <= {*map(plain, values)}:
+                return Sensors(tuple(given), name)
+        elif 1 < len(values) <= limits.MAX_LOG_CHANNELS:
+            if sum(bool(KIND.search(value)) for value in values) > 1:
+                return Sensors(tuple(values), name)
+            takes_turns = np.count_nonzero(np.diff(codes)) >= MIN_CHANGES * len(log)
+            if COLUMN.fullmatch(plain(name)) or (takes_turns and log.numbers(place).words.all()):
+                raise DataFileInvalid(
+                    f"{log.where}: the column {name} may name sensors ({listed(values)}): expected {_advise(values)} if they "
+                    f"make one log, {option('client_column', shlex.quote(name))} if each has its own, or "
+                    f"{option('sensors', NONE)}"
+                )
+    if given:
+        raise UsageError(
+            f"{option('sensors')} is {listed(given)}: expected words in the paths of a log's files, or in a column of {log.where}"
+        )
+    return Sensors()
+
+
+def _advise(sensors: Iterable[str]) -> str:
+    return option("sensors", shlex.quote(",".join(sensors)))
+
+
+def _has_measurements(head: Table | None) -> bool:
+    return head is not None and bool(list_measurements(head))
+
+
+def _refuse_simultaneous_files(folder: LogFolder, names: Sequence[str]) -> None:
+    """Refuse the files of the first subfolder if they have different channels, or begin at the same date and time."""
+    parent = next((PurePosixPath(name).parent for name in names if "/" in name), None)
+    heads = {
+        PurePosixPath(name).stem: head
+        for name in names
+        if PurePosixPath(name).parent == parent
+        and (head := folder.read_head(folder.files[name])) is not None
+        and len(head) >= limits.MIN_WINDOW_SAMPLES
+        and find_clock(head, ()) is not None
+    }
+    if not 1 < len(heads) <= limits.MAX_LOG_CHANNELS:
+        return
+    channels = Counter(plain(name) for head in heads.values() for name in list_measurements(head))
+    starts, ends = np.array([*map(_measure_dates, heads.values())]).T
+    if len(channels) == channels.total() or starts.max() < ends.min():
+        raise DataFileInvalid(
+            f"{parent}: {listed([*heads])} may be the sensors of one log: expected {_advise(heads)}, or "
+            f"{option('sensors', NONE)} if each is a log of its own"
+        )
+
+
+def _measure_dates(head: Table) -> tuple[float, float]:
+    """Return the first and the last time of some rows, if their clock has dates or counts from 1970; otherwise NaN."""
+    place = find_clock(head, ())
+    if place is None or (notation := Notation.detect(head, place)) is None:
+        return np.nan, np.nan
+    times = head.numbers(place).values
+    if notation.form == "date":
+        times = notation.read_seconds(head, place, day_first=True, alone=False)
+    elif not are_unix_times(times):
+        return np.nan, np.nan
+    return np.nanmin(times), np.nanmax(times)

@@ -1,0 +1,51 @@
+"""Give the readings of sensors that write their own rows, or that are slow, a place in common rows."""
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.logs.spec import Windows
+
+
+def merge_simultaneous(seconds: Array, values: Array, channels: int) -> tuple[Array, Array]:
+    """Merge rows with equal times into as few as their readings need. The times are sorted.
+
+    A channel with fewer readings at a time has them spread evenly over its rows. So have labels, which follow the `channels`.
+    """
+    times, firsts, groups = np.unique(seconds, return_index=True, return_inverse=True)
+    if len(times) == len(seconds):
+        return seconds, values
+    is_known = ~np.isnan(values)
+    readings = np.add.reduceat(is_known, firsts, dtype=np.int64)
+    sizes = np.maximum(readings[:, :channels].max(1), 1)
+    starts = sizes.cumsum() - sizes
+    merged = np.full((sizes.sum(), values.shape[1]), np.nan)
+    for column, counts in enumerate(readings.T):
+        rows = np.flatnonzero(is_known[:, column])
+        own = groups[rows]
+        ranks = np.arange(len(rows)) - (counts.cumsum() - counts)[own]
+        merged[starts[own] + ranks * sizes[own] // counts[own], column] = values[rows, column]
+    return np.repeat(times, sizes), merged
+
+
+class SlowReadings:
+    """Repeats the latest reading of each slow channel, for as long as the settings allow. No later reading has a part in that."""
+
+    def __init__(self, settings: Windows) -> None:
+        self._max_ages = {settings.channels.index(name): age for name, age in settings.slow_channels.items()}
+        #: The time and the value of each channel's latest reading.
+        self._latest: dict[int, tuple[float, float]] = {}
+
+    def fill(self, seconds: Array, values: Array) -> None:
+        """Fill the gaps of the next rows in place. Their times are rising."""
+        for channel, max_age in self._max_ages.items():
+            is_known = ~np.isnan(values[:, channel])
+            time, value = self._latest.get(channel, (-np.inf, np.nan))
+            times = np.append(time, seconds[is_known])
+            readings = np.append(value, values[is_known, channel])
+            latest = is_known.cumsum()
+            values[:, channel] = np.where(seconds - times[latest] <= max_age, readings[latest], np.nan)
+            self._latest[channel] = times[-1], readings[-1]
+
+    def forget(self) -> None:
+        """Begin anew, as after a restart of the clock."""
+        self._latest.clear()

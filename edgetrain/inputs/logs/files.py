@@ -1,0 +1,163 @@
+"""Sort a folder's tables into logs: the files of several sensors are one log, and a logger's side files are none."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.sensors import Sensors
+from edgetrain.inputs.logs.times import list_named_clocks
+from edgetrain.inputs.tables.headers import read_top_rows
+from edgetrain.inputs.tables.reading import Reading, build_table, find_layout, read_table
+from edgetrain.inputs.tables.table import Table
+
+SIDE_FILES: Final = "Skipped side files, which lack the channels"
+#: A rate in a file's name, which may differ between the sensors of one recording.
+RATE: Final = re.compile(r"[ _-]*[0-9]+(\.[0-9]+)? ?hz", re.IGNORECASE)
+#: The sensor of a file that has the whole log.
+WHOLE: Final = ""
+
+#: The files of one log, by sensor.
+LogFiles = Mapping[str, Path]
+
+
+class LogFolder:
+    """Tables by their paths in a folder, and the first rows of each."""
+
+    def __init__(self, files: Mapping[str, Path], reading: Reading) -> None:
+        self.files = files
+        self._reading = reading
+        self._heads: dict[Path, Table | None] = {}
+
+    def read_head(self, path: Path) -> Table | None:
+        """Return a file's first rows; None if it cannot be read, which `read_log` then explains."""
+        if path not in self._heads:
+            self._heads[path] = _read_head(path, self._reading)
+        return self._heads[path]
+
+    def find_logs(self, sensors: Sensors, channels: Collection[str], remarks: Remarks) -> dict[str, LogFiles]:
+        """Return the logs by their paths, and add the other files to the remarks. `channels` are the task's, if it exists.
+
+        Raises:
+            DataFileInvalid: a log has two files of one sensor.
+        """
+        if sensors.names:
+            logs = self._group_sensors(sensors, remarks)
+        else:
+            side_files = self._find_side_files(channels)
+            logs = {name: {WHOLE: path} for name, path in self.files.items() if name not in side_files}
+            for name in sorted(side_files):
+                remarks.name(SIDE_FILES, name)
+        # If no file fits, reading the first one says why.
+        return logs or {name: {WHOLE: path} for name, path in self.files.items()}
+
+    def _group_sensors(self, sensors: Sensors, remarks: Remarks) -> dict[str, LogFiles]:
+        logs: dict[str, LogFiles] = {}
+        groups = defaultdict[str, dict[str, str]](dict)
+        for name, path in self.files.items():
+            head = self.read_head(path)
+            if head is not None and sensors.are_all_in(head):
+                logs[name] = {WHOLE: path}
+            elif path.stat().st_size and (found := split_sensor(name, sensors.names)):
+                sensor, log = found
+                if (other := groups[log].setdefault(sensor, name)) != name:
+                    raise DataFileInvalid(f"{other} and {name} are both the {sensor} of one log: remove one")
+            else:
+                remarks.name(SIDE_FILES, name)
+        for log, names in groups.items():
+            if lacking := [sensor for sensor in sensors.names if sensor not in names]:
+                for name in names.values():
+                    remarks.name(f"Skipped, because their logs have no file for {listed(lacking)}", name)
+            elif log in logs:
+                raise DataFileInvalid(f"{log} and {listed([*names.values()])} are the same log: remove one of them")
+            else:
+                logs[log] = {sensor: self.files[names[sensor]] for sensor in sensors.names}
+        return dict(sorted(logs.items()))
+
+    def _find_side_files(self, channels: Collection[str]) -> set[str]:
+        """Return the files that are clearly no logs. One that only lacks a column, or is damaged, is refused when it is read."""
+        if len(self.files) == 1:
+            return set()
+        heads = {name: head for name, path in self.files.items() if (head := self.read_head(path)) is not None}
+        side_files = {name for name, path in self.files.items() if not path.stat().st_size}
+        side_files |= {name for name in self.files if name not in heads and _is_readme(name)}
+        if (usual := _find_usual_head(heads.values(), channels)) is None:
+            return side_files
+        wanted = {*map(plain, channels or list_measurements(usual))}
+        for name, head in heads.items():
+            if head.names == usual.names:
+                continue
+            has_channels = head.has_header and not wanted.isdisjoint(map(plain, head.names))
+            is_alike = _has_readings(head) and len(list_measurements(head)) >= len(wanted)
+            if not has_channels and not (is_alike and len(head.names) == len(usual.names)):
+                side_files.add(name)
+        return side_files
+
+
+def read_log(files: LogFiles, reading: Reading, sensors: Sensors) -> Table:
+    """Return a log as one table with a column for each channel, or raise `DataFileInvalid`."""
+    if WHOLE in files:
+        return sensors.spread_rows(read_table(files[WHOLE], reading))
+    return sensors.join_tables({sensor: read_table(path, reading) for sensor, path in files.items()})
+
+
+def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
+    """Return the sensor that a file's path names, and the path of its log: `anna/gyro.csv` and `anna_gyro.csv` are `anna.csv`."""
+    path = PurePosixPath(name)
+    for sensor in sorted(sensors, key=len, reverse=True):
+        longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
+        pattern = rf"[ ._-]*(?<![^\W\d_]){re.escape(sensor)}(?!{longer})"
+        rest, count = re.subn(pattern, "", str(path.with_suffix("")), flags=re.IGNORECASE)
+        if count:
+            parts = [part.strip(" ._-") for part in RATE.sub("", rest).split("/")]
+            return sensor, ("/".join(filter(None, parts)) or "log") + path.suffix.lower()
+    return None
+
+
+def list_measurements(head: Table) -> list[str]:
+    """Return the names of the columns that have more numbers than words, and are not named like a clock."""
+    clocks = list_named_clocks(head, ())
+    return [
+        name
+        for at, name in enumerate(head.names)
+        if name and at not in clocks and np.isfinite(head.numbers(at).values).sum() > head.numbers(at).words.sum()
+    ]
+
+
+def _has_readings(head: Table) -> bool:
+    return len(head) >= limits.MIN_WINDOW_SAMPLES and bool(list_measurements(head))
+
+
+def _is_readme(name: str) -> bool:
+    return PurePosixPath(name).stem.lower() == "readme"
+
+
+def _find_usual_head(heads: Collection[Table], channels: Collection[str]) -> Table | None:
+    """Return a table with the columns that most logs have. Those with the task's channels come first."""
+    counts = Counter(head.names for head in heads)
+    examples = {head.names: head for head in sorted(heads, key=len)}
+
+    def rank(head: Table) -> tuple[int, ...]:
+        has_channels = {*map(plain, channels)} <= {*map(plain, head.names)}
+        return has_channels, counts[head.names], len(head), bool(list_named_clocks(head, ())), len(head.names)
+
+    return max(filter(_has_readings, examples.values()), key=rank, default=None)
+
+
+def _read_head(path: Path, reading: Reading) -> Table | None:
+    try:
+        layout = find_layout(path, reading)
+        rows = [row for row in read_top_rows(layout.sheet) if len(row[1]) == len(layout.header.names)]
+        head = build_table(path, reading, layout, rows)
+    except DataFileInvalid:
+        return None
+    new_names = {plain(old): new for old, new in reading.rename_columns.items()}
+    return replace(head, names=tuple(new_names.get(plain(name), name) for name in head.names))

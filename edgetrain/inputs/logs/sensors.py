@@ -1,0 +1,83 @@
+"""Make one log of the rows of several sensors. The column `x` of the sensor `gyro` becomes the channel `gyro.x`."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Final, Self
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import listed, plain
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.spec import SENSOR_COLUMN, Windows
+from edgetrain.inputs.logs.times import TEMPERATURE, list_named_clocks
+from edgetrain.inputs.tables.cells import distinct, read_cell_text
+from edgetrain.inputs.tables.stacking import set_column, stack_tables
+from edgetrain.inputs.tables.table import Table
+
+OTHER_SENSOR: Final = "Skipped the rows of sensors that the task does not use"
+
+
+@dataclass(frozen=True)
+class Sensors:
+    """The `names` of a log's sensors, if it has several, and the `column` that says whose a row is.
+
+    Clocks and the `shared` columns, such as the labels, belong to no sensor.
+    """
+
+    names: tuple[str, ...] = ()
+    column: str = SENSOR_COLUMN
+    shared: tuple[str, ...] = ()
+
+    @classmethod
+    def from_settings(cls, settings: Windows, *shared: str | None) -> Self:
+        """Return the sensors of a task."""
+        return cls(settings.sensors, settings.sensor_column, tuple(filter(None, (settings.time_column, *shared))))
+
+    def are_all_in(self, table: Table) -> bool:
+        """Return whether a table holds all sensors, by the names of its columns."""
+        return table.find(self.column) is not None or self._are_channels(table.names)
+
+    def join_tables(self, tables: Mapping[str, Table]) -> Table:
+        """Return one table with the rows of each sensor's table. A row is empty in the channels of the other sensors."""
+        joined = stack_tables([self._name_channels(sensor, table) for sensor, table in tables.items()])
+        others = [name for name in dict.fromkeys(table.name for table in tables.values()) if name != joined.name]
+        return replace(joined, where=" + ".join([joined.where, *others]))
+
+    def spread_rows(self, table: Table) -> Table:
+        """Return a table whose rows name their sensors with a column for each channel. One that has these stays as it is.
+
+        Raises:
+            DataFileInvalid: it has neither form.
+        """
+        if not self.names or self._are_channels(table.names):
+            return table
+        if (place := table.find(self.column)) is None:
+            raise DataFileInvalid(
+                f"{table.where} does not have the sensors {listed(self.names)}: expected a column {self.column} that "
+                "names each row's, or a folder with a file for each, which has the sensor in its name"
+            )
+        cells, codes = distinct(table.columns[place])
+        found = np.array([plain(read_cell_text(cell)) for cell in cells], object)
+        rows = {name: np.flatnonzero((found == plain(name))[codes]) for name in self.names}
+        joined = self.join_tables({name: table.rows(own) for name, own in rows.items()})
+        for name in sorted({*found} - {*map(plain, self.names)}):
+            joined.notes.append((OTHER_SENSOR, name or "(no name)"))
+        return joined.rows(np.argsort(np.concatenate([*rows.values()])))
+
+    def group_rows(self, table: Table) -> dict[str, Array]:
+        """Return the positions of each sensor's rows in a joined table; nothing if its rows name no sensors."""
+        if not self.names or (place := table.find(self.column)) is None:
+            return {}
+        cells, codes = distinct(table.columns[place])
+        return {read_cell_text(cell): np.flatnonzero(codes == code) for code, cell in enumerate(cells)}
+
+    def _are_channels(self, columns: Iterable[str]) -> bool:
+        """Return whether each sensor has a column that is named after it."""
+        names = [*map(plain, columns)]
+        return all(any(name.startswith(f"{plain(sensor)}.") for name in names) for sensor in self.names)
+
+    def _name_channels(self, sensor: str, table: Table) -> Table:
+        shared = {*list_named_clocks(table, [TEMPERATURE]), *map(table.find, (self.column, *self.shared))}
+        names = [name if at in shared or not name else f"{sensor}.{name}" for at, name in enumerate(table.names)]
+        return set_column(replace(table, names=tuple(names)), self.column, sensor)
