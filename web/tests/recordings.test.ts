@@ -1,6 +1,6 @@
 /** Logs and sound are cut as in Python, and a live recording needs constant memory. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Failure } from "../src/failures";
 import type { ServedTask } from "../src/predict/responses";
 import { findStretches, MAX_LIVE_WINDOWS, Timeline } from "../src/predict/timeline";
@@ -70,6 +70,31 @@ test.each([
   const decoding = decodeSound(new Uint8Array(Buffer.from(text, "latin1")));
   await expect(decoding).rejects.toMatchObject({ facts: { detail: expect.stringContaining(words) } });
 });
+
+const SECOND_OF_WAV = Buffer.from(writeWav(new Float32Array(8_000).fill(0.1), 8_000)).toString("latin1");
+const SECOND_OF_MP3 = "\xff\xe3\x18\xc0".padEnd(72, "\0").repeat(14);
+const makeOggPage = (flags: string, position: string) => `OggS\0${flags}${position}`.padEnd(50, "\0");
+const SECOND_OF_OGG = makeOggPage("\x02", "") + makeOggPage("\0", "\0\0\x09") + makeOggPage("\0", "\x80\xbb\x09");
+
+test.each([SECOND_OF_WAV, SECOND_OF_MP3, SECOND_OF_OGG])(
+  "sound file %# is refused if only a part is decoded",
+  async (second) => {
+    class OneSecond {
+      readonly length: number;
+      readonly numberOfChannels = 1;
+      constructor(_channels: number, _length: number, rate: number) {
+        this.length = rate;
+      }
+      decodeAudioData = () => this;
+      getChannelData = () => new Float32Array(this.length);
+    }
+    vi.stubGlobal("OfflineAudioContext", OneSecond);
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const decode = (text: string) => decodeSound(new Uint8Array(Buffer.from(text, "latin1")));
+    await expect(decode(second + "TAG".padEnd(30_000, "x"))).resolves.toHaveProperty("samples");
+    expect(await findRefusal(() => decode(second + second))).toMatch(/decodes only (49|50) %/);
+  },
+);
 
 test("a slow model gets the newest windows, and then the sensor's failure", async () => {
   const live = new LiveRecording();

@@ -1,6 +1,7 @@
 """Decode sound files with libsndfile, by their content and not by their names."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import BinaryIO, Final
@@ -10,6 +11,8 @@ import soundfile
 
 from edgetrain import limits
 from edgetrain.errors import InputInvalid
+from edgetrain.inputs.audio.containers import exceeds_wav_header, is_chained_ogg
+from edgetrain.inputs.audio.mp3_frames import find_frames, restate_length
 from edgetrain.inputs.audio.spec import CONVERT, FORMATS
 from edgetrain.inputs.audio.wav_stream import WAV_START, Block, WavStream, check_format, mix_channels
 
@@ -26,6 +29,10 @@ OTHER_FORMATS: Final = {
 UNRECOGNISED: Final = 1
 BLOCK_FRAMES: Final = 65_536
 START_BYTES: Final = 36
+#: libsndfile's length of a file that states none.
+NO_LENGTH: Final = np.iinfo(np.int64).max
+#: The most samples that a decoder drops because the encoder has added them.
+MAX_PADDING: Final = 4 * 1152
 #: The start of a plain WAV file of 24 bits, with its channels and the bytes of a frame.
 WAV_24: Final = re.compile(rb"RIFF....WAVEfmt ....\x01\x00(.)\x00.{8}(.)\x00\x18\x00", re.DOTALL)
 
@@ -40,7 +47,7 @@ def decode_file(file: BinaryIO, where: str) -> Iterator[Block]:
     """Yield the sound of a seekable file in blocks of one channel. `where` names it in messages.
 
     Raises:
-        InputInvalid: it has another format, is damaged, has no samples, or exceeds a limit.
+        InputInvalid: it has another format, cannot be decoded whole, has no samples, or exceeds a limit.
     """
     count = 0
     for block in _read_blocks(file, where):
@@ -63,12 +70,17 @@ def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
             f"{where} pads 24 bits to 32 without saying how, as `arecord -f S24_LE` does: record with S16_LE, S24_3LE or S32_LE",
             code="input_type",
         )
+    _refuse_hidden_sound(file, start, where)
+    decoded = 0
     try:
+        file, expected = _measure_sound(file, where)
+        file.seek(0)
         with _SequentialFile(_Unnamed(file)) as sound:
             check_format(sound.samplerate, sound.channels, where)
-            if limits.MAX_SOUND_HOURS * 3600 * sound.samplerate < sound.frames < np.iinfo(np.int64).max:
+            if limits.MAX_SOUND_HOURS * 3600 * sound.samplerate < sound.frames < NO_LENGTH:
                 raise _refuse_length(where)
             while len(frames := sound.read(BLOCK_FRAMES, "float32", always_2d=True)):
+                decoded += len(frames)
                 yield Block(sound.samplerate, mix_channels(frames, where))
             has_length = sound.frames > 0
     except soundfile.LibsndfileError as error:
@@ -76,12 +88,45 @@ def _read_blocks(file: BinaryIO, where: str) -> Iterator[Block]:
             raise InputInvalid(f"{where} is no sound file: expected {FORMATS}", code="input_type") from error
         cause = error.error_string.rstrip(".")
         raise InputInvalid(f"{where} cannot be decoded ({cause}): copy it again, or {CONVERT}") from error
+    if decoded < expected - MAX_PADDING:
+        raise InputInvalid(
+            f"{where} is damaged, and only {100 * decoded // expected} % of it can be decoded: copy it again, or {CONVERT}"
+        )
     if not has_length and WAV_START.match(start):  # its recorder was stopped before it wrote the length
         file.seek(0)
         stream = WavStream(where)
         while piece := file.read(BLOCK_FRAMES):
             yield from stream.feed(piece)
         yield from stream.finish()
+
+
+def _refuse_hidden_sound(file: BinaryIO, start: bytes, where: str) -> None:
+    """Refuse an Ogg or WAV file of which libsndfile would decode only the first part."""
+    if start.startswith(b"OggS") and is_chained_ogg(file):
+        raise InputInvalid(f"{where} has several Ogg streams in a row: expected one; {CONVERT}", code="input_type")
+    if WAV_START.match(start) and exceeds_wav_header(file):
+        raise InputInvalid(
+            f"{where} is longer than its header states: convert it, as with `ffmpeg -ignore_length 1 -i FILE sound.wav`"
+        )
+
+
+def _measure_sound(file: BinaryIO, where: str) -> tuple[BinaryIO, int]:
+    """Return the file to decode, and the samples that it has to give, or 0. An MP3 file that states too few is replaced."""
+    file.seek(0)
+    with _SequentialFile(_Unnamed(file)) as sound:
+        container, stated = sound.format, sound.frames
+    if container == "OGG" and stated != NO_LENGTH:
+        return file, stated
+    if container != "MP3":
+        return file, 0
+    samples = Counter[tuple[int, int]]()
+    for frame in find_frames(file):
+        samples[frame.rate, frame.channels] += frame.samples
+    if len(samples) > 1:
+        raise InputInvalid(f"{where} joins recordings with different rates or channels: {CONVERT}", code="input_type")
+    if stated < samples.total() - MAX_PADDING:
+        file = restate_length(file)
+    return file, samples.total()
 
 
 class _Unnamed:

@@ -2,6 +2,7 @@
 
 import { inputFailure } from "../failures";
 import { SOUND_FILE_SAMPLES } from "../limits";
+import { type Mp3Frame, measureSeconds, readMp3Frame, readText, skipTags } from "./sound_length";
 
 interface Header {
   readonly rate: number;
@@ -14,9 +15,8 @@ const SEARCHED = 65_536;
 /** WAV's codes for the kinds of samples. */
 const INTEGERS = 1;
 const FLOATS = 3;
-const MP3_RATES = [44_100, 48_000, 32_000];
-const MPEG_1_KILOBITS = [32, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320];
-const MPEG_2_KILOBITS = [8, 8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160];
+/** The most samples that a decoder drops because the encoder has added them. */
+const MAX_PADDING = 4 * 1152;
 const OTHER_FORMATS = { "M4A or MP4": /^.{4}ftyp/s, WebM: /^.Eß£/s, AIFF: /^FORM/, AMR: /^#!AMR/, CAF: /^caff/ };
 
 /** Return the mean of a file's channels, and its rate. Throws `Failure`. */
@@ -27,7 +27,8 @@ export async function decodeSound(bytes: Uint8Array<ArrayBuffer>): Promise<{ sam
       "the file pads 24 bits to 32 without saying how, as arecord -f S24_LE does: record with S16_LE, S24_3LE or S32_LE",
     );
   }
-  if (length > SOUND_FILE_SAMPLES) {
+  const expected = measureSeconds(bytes) * rate;
+  if (Math.max(length, expected) > SOUND_FILE_SAMPLES) {
     const minutes = Math.floor(SOUND_FILE_SAMPLES / rate / 60);
     throw inputFailure(`this page decodes at most ${minutes} minutes at ${rate} Hz: use the command edgetrain predict`);
   }
@@ -36,6 +37,12 @@ export async function decodeSound(bytes: Uint8Array<ArrayBuffer>): Promise<{ sam
     sound = readDoubles(bytes, rate) ?? (await new OfflineAudioContext(1, 1, rate).decodeAudioData(bytes.buffer));
   } catch {
     throw inputFailure("this browser cannot decode the file: save it as WAV with 16 bits, or use edgetrain predict");
+  }
+  if (sound.length < expected - MAX_PADDING) {
+    const percent = Math.floor((100 * sound.length) / expected);
+    throw inputFailure(
+      `this browser decodes only ${percent} % of the file: use edgetrain predict, which reads it or names a remedy`,
+    );
   }
   const channels = Array.from({ length: sound.numberOfChannels }, (_, at) => sound.getChannelData(at));
   const samples = sound.getChannelData(0);
@@ -48,13 +55,13 @@ export async function decodeSound(bytes: Uint8Array<ArrayBuffer>): Promise<{ sam
 /** Return whether a plain WAV file has samples of 24 bits in four bytes. Decoders would guess which three are used. */
 function isPadded(file: Uint8Array): boolean {
   const [code, channels = 0, frameBytes, bits] = [20, 22, 32, 34].map((place) => file[place]);
-  const isWav = /^RIFF.{4}WAVEfmt /s.test(readText(file.subarray(0, 16)));
+  const isWav = /^RIFF.{4}WAVEfmt /s.test(readText(file, 0, 16));
   return isWav && code === INTEGERS && bits === 24 && frameBytes === 4 * channels;
 }
 
 /** Read a WAV file of float64, which SciPy writes and browsers do not decode. Returns null for other files. */
 function readDoubles(file: Uint8Array, sampleRate: number): AudioBuffer | null {
-  const [top, view] = [readText(file.subarray(0, SEARCHED)), new DataView(file.buffer)];
+  const [top, view] = [readText(file, 0, SEARCHED), new DataView(file.buffer)];
   const readField = (place: number) => view.getUint16(top.indexOf("fmt ") + place, true);
   if (!top.startsWith("RIFF") || readField(8) !== FLOATS || readField(22) !== 64) {
     return null;
@@ -70,11 +77,9 @@ function readDoubles(file: Uint8Array, sampleRate: number): AudioBuffer | null {
 }
 
 /** Return the rate and the length of a WAV, FLAC, Ogg or MP3 file. Throws `Failure`. */
-export function readHeader(file: Uint8Array): Header {
-  const top = readText(file.subarray(0, SEARCHED));
-  if (top.startsWith("ID3")) {
-    return readHeader(file.subarray(10 + file.subarray(6, 10).reduce((size, part) => size * 128 + part, 0)));
-  }
+export function readHeader(tagged: Uint8Array): Header {
+  const file = skipTags(tagged);
+  const top = readText(file, 0, SEARCHED);
   const view = new DataView(file.buffer, file.byteOffset, file.length);
   try {
     if (/^(RIFF|RF64).{4}WAVE/s.test(top)) {
@@ -85,13 +90,17 @@ export function readHeader(file: Uint8Array): Header {
       return { rate: view.getUint32(18) >>> 12, samples: view.getUint32(22) };
     }
     if (top.startsWith("OggS")) {
-      const tail = readText(file.subarray(-SEARCHED));
+      const tail = readText(file.subarray(-SEARCHED), 0, SEARCHED);
       const samples = view.getUint32(file.length - tail.length + tail.lastIndexOf("OggS") + 6, true);
       return { rate: top.startsWith("vorbis", 29) ? view.getUint32(40, true) : 48_000, samples };
     }
-    const frame = file.findIndex((byte) => byte !== 0);
-    if ((view.getUint16(frame) & 0xffe6) === 0xffe2) {
-      return readMp3Header(view, frame, top);
+    const start = file.findIndex((byte) => byte !== 0);
+    if (start < 0 || start + 4 > file.length) {
+      throw new RangeError("the file ends before its first frame");
+    }
+    const frame = readMp3Frame(view, start);
+    if (frame !== undefined) {
+      return readMp3Header(view, frame, top.slice(0, start + 40));
     }
   } catch {
     throw inputFailure("the file is empty or cut off: expected WAV, FLAC, Ogg or MP3");
@@ -100,19 +109,10 @@ export function readHeader(file: Uint8Array): Header {
   throw inputFailure(`this is ${name}: expected WAV, FLAC, Ogg or MP3`);
 }
 
-function readMp3Header(view: DataView, frame: number, top: string): Header {
-  const bits = view.getUint32(frame);
-  const divisor = [4, 4, 2, 1][(bits >> 19) & 3] as number; // MPEG 2.5, reserved, 2 and 1
-  const rate = (MP3_RATES[(bits >> 10) & 3] ?? Number.NaN) / divisor;
-  const [perFrame, kilobits] = divisor === 1 ? [1152, MPEG_1_KILOBITS] : [576, MPEG_2_KILOBITS];
+function readMp3Header(view: DataView, { rate, samples, size }: Mp3Frame, top: string): Header {
   // With a variable bit rate, the first frame has the number of frames.
-  const counter = top.slice(0, frame + 40).indexOf("Xing");
-  const seconds = view.byteLength / 125 / (kilobits[(bits >> 12) & 15] ?? 8);
-  return { rate, samples: counter < 0 ? seconds * rate : view.getUint32(counter + 8) * perFrame };
-}
-
-function readText(bytes: Uint8Array): string {
-  return new TextDecoder("latin1").decode(bytes);
+  const counter = top.indexOf("Xing");
+  return { rate, samples: samples * (counter < 0 ? view.byteLength / size : view.getUint32(counter + 8)) };
 }
 
 /** Return samples as a WAV file of float32. In base64 it is less than half as long as their digits. */
