@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -22,16 +22,19 @@ from edgetrain.datasets.boxes.image_splits import NO_TRAINING, FoundImage, check
 from edgetrain.datasets.boxes.images import THREADS, AnnotatedImage, ImageCollection
 from edgetrain.datasets.boxes.orientation import Frame, is_size_before_turn, upright_boxes, upright_size
 from edgetrain.datasets.boxes.subsets import Subset, join_subsets
+from edgetrain.datasets.decoded import read_version
 from edgetrain.datasets.sources import MAX_EXAMPLES
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import DataFileInvalid, PictureInvalid
-from edgetrain.inputs.images.decoding import UNREADABLE, UPPER_BITS, fitting
+from edgetrain.inputs.images.decoding import UNREADABLE, UPPER_BITS, OwnImage, fitting, read_thumbnail
 from edgetrain.inputs.images.photographs import Header, read_header, scale
 from edgetrain.limits import DETECTION_SIDE
 
 #: Images that are processed together, and those that show how a file treats EXIF's orientation.
 AT_ONCE: Final = 256
 SAMPLE: Final = 100
+#: Headers that are remembered, because an import goes through its images several times, and a device after each change.
+MAX_HEADERS: Final = 500_000
 #: How far boxes extend beyond an image, as a fraction, if its size was recorded before the rotation and the boxes after it.
 BEYOND: Final = 0.02
 
@@ -102,8 +105,10 @@ class AnnotatedFolder(ImageCollection):
         annotated = hashlib.sha256(f"{self._frame.name} {self._from_label_studio}".encode())
         annotated.update(np.ascontiguousarray(self._annotations).view(np.uint8).data)
         listed = hashlib.sha256()
-        for image in self._images:
+        for image, header in zip(self._images, self._read_headers(), strict=True):
             listed.update(ascii(image).encode())
+            if isinstance(header, PictureInvalid):  # an intact copy may have the same size
+                listed.update(b"damaged")
         return {
             "kind": self.kind,
             "annotations": annotated.hexdigest(),
@@ -145,13 +150,15 @@ class AnnotatedFolder(ImageCollection):
     # --- reading ----------------------------------------------------------------------------------------------
 
     def _usable(self) -> Iterator[AnnotatedImage]:
+        for place, header in enumerate(self._read_headers()):
+            image = self._annotate_image(place, header)
+            if image is not None:
+                yield image
+
+    def _read_headers(self) -> Iterator[Header | PictureInvalid]:
         with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="headers") as pool:
             for first in range(0, len(self._images), AT_ONCE):
-                images = self._images[first : first + AT_ONCE]
-                for place, header in enumerate(pool.map(self._header, images), first):
-                    image = self._annotate_image(place, header)
-                    if image is not None:
-                        yield image
+                yield from pool.map(self._header, self._images[first : first + AT_ONCE])
 
     def _assign_classes(
         self, categories: Sequence[Category], annotations: Annotations, classes: Sequence[str]
@@ -170,8 +177,9 @@ class AnnotatedFolder(ImageCollection):
         return labels, annotations
 
     def _header(self, image: FoundImage) -> Header | PictureInvalid:
+        path = self._folder / image.path
         try:
-            return read_header((self._folder / image.path).read_bytes())
+            return _read_checked_header(str(path.absolute()), read_version(path))
         except PictureInvalid as error:
             return error
         except OSError as error:
@@ -249,6 +257,15 @@ class AnnotatedFolder(ImageCollection):
             rows[ours] = annotations[theirs][has_area]
         rows["box"] = boxes[has_area]
         return Boxes(rows)
+
+
+@lru_cache(MAX_HEADERS)
+def _read_checked_header(path: str, _version: tuple[int, ...]) -> Header:
+    """Return an image's header, or raise `PictureInvalid`. Only decoding shows damage in the middle of a file."""
+    body = Path(path).read_bytes()
+    header = read_header(body)
+    read_thumbnail(OwnImage(body), 1)
+    return header
 
 
 def _scale_file(path: Path) -> bytes:

@@ -1,6 +1,7 @@
 """COCO files in the forms that users and tools write. The result is the same, or a note or an error explains the difference."""
 
 import json
+import os
 import unicodedata
 from functools import partial
 
@@ -304,6 +305,24 @@ def test_a_bad_image_is_left_out(tmp_path, body, reason):
     collection = CocoFolder(file, folder)
     assert list(things(collection)) == ["b.jpg", "d.jpg", "c.jpg"]
     assert f"Skipped images that cannot be read: 1 (door/a.jpg: {reason})" in collection.notes
+
+
+def test_an_image_that_is_damaged_inside_is_left_out_until_it_is_replaced(tmp_path):
+    file, folder = write(tmp_path)
+    image = folder / "door/a.jpg"
+    body = image.read_bytes()
+    counts = body.index(b"\xff\xc4") + 5  # of a Huffman table
+    image.write_bytes(body[:counts] + b"\xff" * 16 + body[counts + 16 :])
+    collection = CocoFolder(file, folder)
+    description = collection.description()
+    assert list(things(collection)) == ["b.jpg", "d.jpg", "c.jpg"]
+    assert any("door/a.jpg: the image is damaged: it cannot be decoded" in note for note in collection.notes)
+
+    image.write_bytes(body)
+    os.utime(image, (0, 0))  # the clock of files is coarse
+    collection = CocoFolder(file, folder)
+    assert "a.jpg" in things(collection)
+    assert collection.description() != description
 
 
 def test_nothing_but_bad_images_is_refused(tmp_path):

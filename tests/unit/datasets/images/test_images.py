@@ -97,14 +97,14 @@ def test_images_without_a_camera_are_spread_over_clients(coco):
     assert collection.clients() == ["client-000", "door"], "two images are enough for one client"
 
 
-def test_an_image_that_cannot_be_decoded_is_named(coco):
-    """Only its header was checked before."""
+def test_an_image_that_is_damaged_during_an_import_is_named(coco):
     file, folder = coco()
+    parts = [*ImageSource(DETECTION, CocoFolder(file, folder), HALF)]
     header = struct.pack(">IIBBBBB", 40, 20, 8, 2, 0, 0, 0)
     body = PNG_SIGNATURE + chunk(b"IHDR", header) + chunk(b"IDAT", b"no pixels") + chunk(b"IEND")
     (folder / "door/a.jpg").write_bytes(body)
     with pytest.raises(DataFileInvalid, match=r"a.jpg \(image 7\): the image is damaged: it cannot be decoded"):
-        read_all(ImageSource(DETECTION, CocoFolder(file, folder), HALF))
+        read_all(parts)
 
 
 def test_objects_below_a_pixel_of_the_model_are_named(coco):
