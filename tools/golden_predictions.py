@@ -19,6 +19,7 @@ from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
 from edgetrain.inputs.arrays.examples import checked_inputs
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Date, Number, Text
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.reading import JOINED
 from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.answers import Answers, logits_to_probabilities
 from edgetrain.models.inference.interfaces import describe_interface
@@ -46,7 +47,7 @@ TYPED: Final[Sequence[tuple[Column, str]]] = (
     (Number("A", mean=7.0, unit="kg"), "12 kg|12,5kg|kg|12|12 g"),
     (FLAG, "yes|No|wahr|Y|F|1|"),
     (WORD, "STRASSE| b\u00a0 1|\uff22 1|B\u200b 1|1,50|7.0|100000000000000000000|0.00001|I|\u0131|ΣΟΦΌΣ|None|other||-999"),
-    (Category("A", ["no", "yes"]), "Y|0|TRUE|nein|maybe"),
+    (Category("A", ["no", "yes"]), "Y|0|-0.0|TRUE|nein|maybe"),
     (Category("A", ["1.23456789012346e+15", "1.23456789012344e+15"]), "1234567890123445|1234567890123455"),
     (DAY_FIRST, "2024-02-29|2024/2/3 7:05|2024-02-03T19:05:09.25Z|2024-02-03 19:05+02:00|01.02.2024|31/12/1999 12:30 AM"),
     (DAY_FIRST, "12/31/2024|2023-02-29|24:00|7:05 pm|0:00|today|"),
@@ -64,6 +65,7 @@ TYPED: Final[Sequence[tuple[Column, str]]] = (
     (Number("A", mean=400.0, deviation=900.0, decimal=",", thousands="."), "1,025|1.025|1.025,5"),
     (Category("A", ["007", "7", "250.1", "250.10", "012", "NA", "None"]), "007|7|07|7.0|250.1|250.10|250.100|12|NA|None|nil|?"),
     (Category("A", ["1", "2", "0"]), "None|yes|TRUE|-0|2,0"),
+    (Category("A", ["-0", "0", "0.1"]), "-0.0|0.0|-0"),
     (Category("A", ["maybe", "no", "yes"]), "Y|n|1|2"),
 )  # fmt: skip
 ONLY_PYTHON: Final[Sequence[tuple[Column, str]]] = (
@@ -99,6 +101,11 @@ FILES: Final[Sequence[tuple[Column, str]]] = (
     (FLAG, "A,B\nyes,1\n0,2\n"),
     (FLAG, "A,B\nyes,1\n2,2\n"),
     (TEXT, 'A,B\n"one, ""two""\nthree",1\n#late,2\n,3\n'),
+    (TEXT, 'A\tB\n"open\t1\nplain\t2\n"whole"\t3\n"two\nlines"\t4\n"last\t5'),
+    (TEXT, 'B\tA\n1\t"open\n\n2\tso "called" plot\n3\t"valid\n4\tcell"\n'),
+    (TEXT, 'A,B\n"open,1\nso "called" plot,2\n'),
+    (TEXT, 'B,A\n1,"open\n2,plain\n'),
+    (TEXT, 'A,B\n"two\nso "called" lines",2\n'),
     (WORD, "A,B\nnone,1\n7,2\n"),
     (Category("A", ["F", "M", "true"]), "A,B\nf,1\nyes,2\nfalse,3\n"),
     (Category("A", ["no", "yes"]), "A,B\n" + "".join(f"{word},1\n" for word in EVERY)),
@@ -200,5 +207,5 @@ def _encoded(columns: Columns, name: str, text: str) -> Case:
         expected = {"x": columns.encode(table, alone=True).ravel().tolist(), "lines": table.lines.tolist()}
     except (InputInvalid, DataFileInvalid):
         return {"columns": columns.to_json(), "expected": None}
-    notes = [remark for remark, _ in table.notes if not remark.startswith("Skipped")]
+    notes = [remark for remark, _ in table.notes if not remark.startswith(("Skipped", JOINED))]
     return {"columns": columns.to_json(), "expected": {**expected, "notes": notes}}

@@ -11,6 +11,7 @@ from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import merge_spellings, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.class_layout import ClassFiles, find_layout
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.tables.files import Tables
@@ -21,7 +22,7 @@ from edgetrain.inputs.tables.cells import distinct, is_number
 from edgetrain.inputs.tables.columns import Category, Column
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.inputs.tables.labels import label_remedy, number_classes
-from edgetrain.inputs.tables.survey import ColumnSurvey, choose_buckets
+from edgetrain.inputs.tables.survey import ColumnSurvey, choose_buckets, choose_max_categories
 from edgetrain.inputs.tables.table import Table, count_words
 from edgetrain.inputs.tables.values import read_categories
 from edgetrain.tasks.base import Task, columns_of
@@ -112,7 +113,7 @@ def find_table_growth(task: Task, tables: Tables, known_columns: Collection[str]
     if not rows or (inputs and not present):
         raise DataFileInvalid(f"no table has rows with a column of task {task.name}: expected data of this task")
     return replace(
-        new.propose(_compare_labels(task, labels), rows),
+        new.propose(_compare_labels(task, labels), rows, has_trees=isinstance(task.learner, Trees)),
         categories={name: [*merge_counts(counts)] for name, counts in categories.items() if counts},
         gone=tuple(one.name for one in inputs if one.name not in present),
         incomplete=tuple(name for name, count in present.items() if count < rows and own and name not in own.added),
@@ -138,15 +139,15 @@ class _NewColumns:
                 if key in self._kept or not have_equal_cells(table, at, label):
                     self._unlike_label.add(key)
 
-    def propose(self, growth: Growth, rows: int) -> Growth:
+    def propose(self, growth: Growth, rows: int, *, has_trees: bool) -> Growth:
         """Return the growth with these columns, for tables with this many rows in all."""
         columns, unclear, left_out = list[Column](), dict[str, str](), dict[str, str]()
+        buckets = choose_buckets(rows * len(self._texts))
+        max_categories = choose_max_categories(self._surveys.values(), rows, has_trees=has_trees)
         for key, survey in self._surveys.items():
             is_copy = survey.values >= MIN_COPIED_ROWS and key not in self._unlike_label
             try:
-                proposal = (
-                    "it is a copy of the label" if is_copy else survey.proposal(choose_buckets(rows * len(self._texts)))
-                )
+                proposal = "it is a copy of the label" if is_copy else survey.proposal(buckets, max_categories)
             except DataFileInvalid as error:
                 unclear[survey.name] = str(error)
                 continue

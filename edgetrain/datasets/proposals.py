@@ -217,7 +217,8 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     if has_rare_classes(survey):
         reasons.append(
             f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the rare ones get more weight, and the first "
-            "metric is the balanced accuracy. For fewer false alarms, lower their `class_weight`."
+            "metric is the balanced accuracy. The weights inflate the probabilities of rare classes. For truer probabilities "
+            "and fewer false alarms, lower their `class_weight`."
         )
     reasons.extend(
         f"The words of {one.name} are hashed into {one.buckets:,} inputs. More `buckets` tell more words apart, and take more memory."

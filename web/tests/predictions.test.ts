@@ -21,6 +21,7 @@ import {
 } from "../src/prediction/outliers";
 import { encode, parseColumns } from "../src/tables/columns";
 import { decoded, readCsv, writeCsv } from "../src/tables/csv";
+import { listUnused } from "../src/tables/table";
 import { cases, expectNear } from "./golden";
 
 const REFUSED = expect.objectContaining({ kind: "input-invalid" });
@@ -91,6 +92,11 @@ describe("files", () => {
       answerOfLogits(task, Float32Array.of(Math.log(3))),
     ]);
     expect(file).toBe(`\ufeffId;A;predicted;probability no;probability =yes\r\nx;"1,5";'=yes;0,25;0,75\r\n`);
+  });
+
+  test("lines that quotes join are named if they may be rows", () => {
+    const table = readCsv('A,B\n"two\nlines",1\n"never,2\nagain",3\n', ["A"]);
+    expect(listUnused(table, ["A", "B"])).toEqual(["Lines that quotes join into one row: 4-5"]);
   });
 
   test("what this page cannot read is refused", () => {

@@ -2,6 +2,7 @@
 
 import csv
 from collections.abc import Iterator, Sequence
+from copy import copy
 from dataclasses import replace
 from itertools import chain, groupby
 from pathlib import Path
@@ -12,8 +13,9 @@ from edgetrain.clients.device.refusals import Refusal
 from edgetrain.common.text.names import listed, plain
 from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.quotes import split_rows
 from edgetrain.inputs.tables.reading import Layout, Reading, build_table, find_layout, select_rows
-from edgetrain.inputs.tables.sheets import Row, split_cells
+from edgetrain.inputs.tables.sheets import Row
 
 #: A line's number from 1, and its text without the line end.
 Line = tuple[int, str]
@@ -130,7 +132,7 @@ class Records:
                 if count > len(ahead) or (count > 1 and len(cells) != width):
                     raise DataFileInvalid(f"{self._file}, line {ahead[0][0]} has a quote that is not closed")
                 row = ahead[count - 1][0], self._put_in_order(layout, cells)
-                if len(cells) != width:
+                if len(cells) != width or count > 1:
                     list(select_rows(Path(self._file), reading, layout, [row], {}))
             except csv.Error as error:
                 count = 1
@@ -149,13 +151,15 @@ class Records:
             return cells
         if layout.header.is_written and cells[0] in names and sorted(set(cells)) == sorted(names):
             self._order = [*map(cells.index, names)]
-        return [cells[at] for at in self._order] or cells
+        ordered = copy(cells)  # `JoinedCells` keep their type
+        ordered[:] = [cells[at] for at in self._order] or cells
+        return ordered
 
 
 def _split_row(lines: Sequence[Line], separator: str) -> tuple[list[str], int]:
     """Return the cells of the first row, and how many lines it has: more than there are if its quote is open."""
-    reader = split_cells(chain((f"{line}\n" for _, line in lines), ["\n"]), separator)
-    return next(reader), reader.line_num
+    count, cells = next(split_rows(chain((f"{line}\n" for _, line in lines), ["\n"]), separator))
+    return cells, count
 
 
 def _has_row(lines: Sequence[Line], separator: str, width: int) -> bool:

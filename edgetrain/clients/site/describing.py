@@ -31,7 +31,7 @@ from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tables.survey import MAX_WHOLE
 from edgetrain.errors import DataFileInvalid, WorkRefused
 from edgetrain.federated.sums.wide_sums import compute_sum, compute_sum_of_products, encode_digits
-from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.cells import distinct, is_number, spell_number
 from edgetrain.inputs.tables.columns import TREND, Category, Date, Number, without_unit
 from edgetrain.inputs.tables.dates import DAY, START, YEAR, day_orders
 from edgetrain.inputs.tables.labels import USUAL
@@ -227,7 +227,7 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
             groups,
         )
     words = {
-        read_cell_text(float(code)): int(groups.sizes[groups.means == code].sum())
+        spell_number(float(code)): int(groups.sizes[groups.means == code].sum())
         for code in groups.different
         if (values == code).sum() >= min_group
     }

@@ -29,7 +29,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(options, public)
     tables = request.folder.tables
     if public is None:
-        survey = survey_tables(tables, None if options.learn is None else Learned(options.learn).value)
+        survey = survey_tables(
+            tables, None if options.learn is None else Learned(options.learn).value, has_trees=has_trees
+        )
         refine = None
     else:
         survey = describe_tables(tables, public)

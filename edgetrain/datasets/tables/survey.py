@@ -23,9 +23,11 @@ from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.inputs.tables.survey import (
     HAS_NO_NAME,
     REMEMBERED,
+    TOO_MANY_VALUES,
     ColumnSurvey,
     Spread,
     choose_buckets,
+    choose_max_categories,
     explain_left_out,
 )
 from edgetrain.inputs.tables.table import Table, index_words
@@ -66,7 +68,7 @@ class TableSurvey:
     is_log: bool = False
 
 
-def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey:
+def survey_tables(tables: Tables, learned: Learned | None = None, *, has_trees: bool = False) -> TableSurvey:
     """Read all tables. `learned` says whether the labels are classes or numbers.
 
     Raises:
@@ -114,7 +116,8 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
     if not labels.values:
         raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
     buckets = choose_buckets(labels.values * len(options.texts))
-    proposals = {survey.name: survey.proposal(buckets) for survey in surveys}
+    max_categories = choose_max_categories(surveys, labels.values, has_trees=has_trees)
+    proposals = {survey.name: _propose_column(survey, buckets, max_categories) for survey in surveys}
     if labels.values >= MIN_COPIED_ROWS:
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
@@ -139,6 +142,17 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         is_divided=options.clients is not None,
         is_log=is_logged,
     )
+
+
+def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> Column | str:
+    """Return a column's `proposal`, or raise `DataFileInvalid` if the user wants to keep it and it has too many categories."""
+    proposal = survey.proposal(buckets, max_categories)
+    if survey.is_kept and proposal == TOO_MANY_VALUES:
+        raise DataFileInvalid(
+            f"--keep-column {survey.name} has too many categories: expected at most {REMEMBERED:,}; "
+            "merge the rare ones, or use --text-column to learn from its words"
+        )
+    return proposal
 
 
 def _resembles_log(table: Table, inputs: Sequence[int], label: int) -> bool:

@@ -57,6 +57,11 @@ def read_cell_text(cell: Cell) -> str:
     return "" if cell is None else str(cell).strip()
 
 
+def spell_number(value: float) -> str:
+    """Return the text of a number as a category or a class. Rounding writes -0.0, which is 0."""
+    return read_cell_text(value + 0.0)
+
+
 def quote_cell(cell: Cell) -> str:
     """Format a cell for an error message; long ones are shortened."""
     text = read_cell_text(cell)

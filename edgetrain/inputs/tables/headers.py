@@ -12,7 +12,9 @@ from edgetrain.common.text.numbers import Cell, number_in
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
+from edgetrain.inputs.tables.quotes import TAB
 from edgetrain.inputs.tables.sheets import Row, Sheet
+from edgetrain.inputs.tables.words import are_sentences
 
 #: Rows among which the names are searched: a title, comments, or names of groups may precede them.
 TOP: Final = 100
@@ -118,13 +120,17 @@ def recurs(cell: Cell, rows: Sequence[Sequence[Cell]], place: int) -> bool:
 
 
 def _top_if_readable(sheet: Sheet, sheets: Sequence[Sheet]) -> list[Row]:
-    """Return the first rows. With a wrong separator, a quote may seem open: the first separator reports that."""
+    """Return the first rows. With a wrong separator, a quote may seem open: the first separator reports that, unless tabs fit."""
     try:
         return read_top_rows(sheet)
     except DataFileInvalid:
-        if sheet is sheets[0]:
+        if sheet is sheets[0] and not any(map(_has_tabs_in_each_row, sheets)):
             raise
         return []
+
+
+def _has_tabs_in_each_row(sheet: Sheet) -> bool:
+    return sheet.separator == TAB and all(len(cells) > 1 for _, cells in read_top_rows(sheet))
 
 
 def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]]) -> bool:
@@ -135,7 +141,14 @@ def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]
     if any(is_of_numbers(below, at) for at in new):
         return True
     if not any(map(is_number, cells)):
-        return 2 * len(new) >= len(words)
+        if 2 * len(new) < len(words):
+            return False
+        if len(new) == len(words) or not all(_is_of_sentences(below, at) for at in new):
+            return True
+        # Only free text is new, as it is in every example.
+        if are_sentences([read_cell_text(cells[at]) for at in new]):
+            return False
+        raise _ask_for_header(where, cells)
     steps = [later - earlier for earlier, later in pairwise(numbers)]
     if (
         steps
@@ -144,11 +157,19 @@ def _are_names(where: str, cells: Sequence[Cell], below: Sequence[Sequence[Cell]
         and (new or len(steps) > 1)
         and all(value.is_integer() for value in numbers)
     ):
-        raise DataFileInvalid(
-            f"{where}: {listed([*map(read_cell_text, cells)])} may be names or an example: "
-            f"expected {option('header')} or {option('no_header')}"
-        )
+        raise _ask_for_header(where, cells)
     return False
+
+
+def _is_of_sentences(rows: Sequence[Sequence[Cell]], place: int) -> bool:
+    return are_sentences([read_cell_text(cells[place]) for cells in rows if place < len(cells)])
+
+
+def _ask_for_header(where: str, cells: Sequence[Cell]) -> DataFileInvalid:
+    return DataFileInvalid(
+        f"{where}: {listed([*map(read_cell_text, cells)])} may be names or an example: "
+        f"expected {option('header')} or {option('no_header')}"
+    )
 
 
 def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:

@@ -24,6 +24,7 @@ from edgetrain.inputs.tables.headers import Header, choose_sheet, is_of_numbers,
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.packing import pack_columns
 from edgetrain.inputs.tables.parsed_files import recall
+from edgetrain.inputs.tables.quotes import JoinedCells
 from edgetrain.inputs.tables.renaming import apply_renames
 from edgetrain.inputs.tables.sheets import Row, Rows, Sheet, read_sheets
 from edgetrain.inputs.tables.table import Table, format_lines
@@ -40,6 +41,7 @@ STARTS_AS_NUMBER: Final = re.compile(r"\W*\d")
 #: A number that ends before its first digit, or before that of its exponent.
 UNFINISHED: Final = re.compile(r"[+-][.,]?|[+-]?\d[\d.,]*[eE][+-]?")
 CUT_OFF: Final = "Skipped last lines that are cut off"
+JOINED: Final = "Lines that quotes join into one row (if they are separate rows, remove the quotes)"
 #: The words of the options -> their meaning.
 DATE_ORDERS: Final[Mapping[str | None, bool]] = {"day-first": True, "month-first": False}
 DECIMAL_MARKS: Final[Mapping[str | None, Mark]] = {"point": ".", "comma": ","}
@@ -125,6 +127,9 @@ def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_
         "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)],
         "Skipped lines that describe the columns": [line for line, _ in described],
     }
+    for line, cells in top:
+        if line <= header.line and isinstance(cells, JoinedCells):
+            _report_joined_lines(path, line, cells, skipped)
     units = next((cells for _, cells in described if len(cells) == len(header.names)), ())
     return Layout(
         sheet,
@@ -245,7 +250,7 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
     """Yield the table's rows with a cell for each column, and add the lines of the others to `skipped`.
 
     Raises:
-        DataFileInvalid: a row has another width.
+        DataFileInvalid: a row has another width, or a quote that is not closed.
     """
     sheet, header = layout.sheet, layout.header
     width, names = len(header.names), [name for name in header.names if name]
@@ -253,6 +258,8 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
     for line, cells in rows:
         if line <= layout.begin:
             continue
+        if isinstance(cells, JoinedCells):
+            _report_joined_lines(path, line, cells, skipped)
         if (
             len(cells) == width
             and cells[last] not in ("", None)
@@ -282,6 +289,16 @@ def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row
             raise DataFileInvalid(
                 f"{path}, {sheet.unit} {line} has {len(cells)} cells: expected {width}{hint}{sheet.doubt}"
             )
+
+
+def _report_joined_lines(path: Path, last_line: int, cells: JoinedCells, skipped: Skipped) -> None:
+    """Add the lines of a row that may hide others to `skipped`, or raise `DataFileInvalid` if it certainly does."""
+    first_line = last_line - cells.line_count + 1
+    if cells.is_unclosed:
+        raise DataFileInvalid(
+            f"{path}, line {first_line} has a quote that is not closed: remove it, or close it at the end of its cell"
+        )
+    skipped.setdefault(JOINED, []).extend(range(first_line, last_line + 1))
 
 
 def _has_only_text(sheet: Sheet, reading: Reading) -> bool:

@@ -22,10 +22,9 @@ from edgetrain.errors import DataFileInvalid, ExtraMissing
 from edgetrain.inputs.tables.blocks import Block, encode_cells, split_text
 from edgetrain.inputs.tables.blocks import Row as Row
 from edgetrain.inputs.tables.parsed_files import recall
+from edgetrain.inputs.tables.quotes import split_rows
 
 if TYPE_CHECKING:
-    from _csv import Reader
-
     from pyarrow.parquet import ParquetFile
 
 SEPARATORS: Final = ",;\t| "
@@ -151,11 +150,6 @@ def is_text(path: Path) -> bool:
         return opened.read(len(PARQUET)) not in (*WORKBOOKS, PARQUET)
 
 
-def split_cells(lines: Iterable[str], separator: str) -> "Reader":
-    """Return a reader of the cells in lines of text, which have their line ends."""
-    return csv.reader(lines, delimiter=separator, skipinitialspace=True)
-
-
 def _check_width(path: Path, lines: Iterable[str], max_columns: int) -> None:
     """Refuse a line with too many separators outside quotes, before any cell is read."""
     for number, line in enumerate(lines, 1):
@@ -210,25 +204,21 @@ class _Text:
     def _split_piece(self, text: str, rest: Iterable[str], separator: str, lines_before: int) -> list[Row]:
         """Return the rows that begin in whole lines of text. The last one may go on in the `rest`."""
         lines = [*io.StringIO(text, newline="")]
-        rows = []
-        for row in self._split_rows(chain(lines, rest), separator, lines_before) if lines else ():
-            rows.append(row)
-            if row[0] >= lines_before + len(lines):
-                break
-        return rows
+        return [*self._split_rows(chain(lines, rest), separator, lines_before, len(lines))]
 
-    def _split_rows(self, lines: Iterable[str], separator: str, lines_before: int) -> Iterator[Row]:
-        reader = split_cells(lines, separator)
+    def _split_rows(
+        self, lines: Iterable[str], separator: str, lines_before: int, last_line: int | None = None
+    ) -> Iterator[Row]:
+        line = lines_before
         try:
-            for cells in reader:
-                line = lines_before + reader.line_num
+            for number, cells in split_rows(lines, separator, last_line):
+                line = lines_before + number
                 if self.max_columns is not None and len(cells) > self.max_columns:  # over lines, or between spaces
                     raise TooWide(f"{self.path}, line {line}", len(cells), self.max_columns)
                 yield line, cells
         except csv.Error as error:
             raise DataFileInvalid(
-                f"{self.path}, line {lines_before + reader.line_num}: {error}: an earlier quote may not be closed, or a text is too "
-                "long for CSV"
+                f"{self.path}, line {line + 1}: {error}: a quote may not be closed, or a text is too long for CSV"
             ) from error
 
 

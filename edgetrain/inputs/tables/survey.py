@@ -3,6 +3,7 @@
 import math
 import re
 import shlex
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -14,7 +15,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct, is_number, read_cell_text
+from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct, is_number, spell_number
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock, is_in_order, measure_duration
 from edgetrain.inputs.tables.columns import (
     BUCKETS,
@@ -34,9 +35,9 @@ from edgetrain.inputs.tables.marks import WrittenMarks
 from edgetrain.inputs.tables.packed import Cells
 from edgetrain.inputs.tables.table import Table, index_words
 from edgetrain.inputs.tables.values import DateRule, for_gaps, read_seconds
-from edgetrain.inputs.tables.words import UNSPACED
+from edgetrain.inputs.tables.words import are_sentences
 
-#: A column with more different words is not expanded into inputs.
+#: A column with more different words is not expanded into a network's inputs.
 MAX_CATEGORIES: Final = 100
 #: Up to this many different values are categories, even if some are numbers, or each occurs seldom.
 FEW: Final = 20
@@ -55,8 +56,6 @@ MIN_RECORDING: Final = DAY / 4
 ROUNDING: Final = 1e-20
 #: Digits of a mean after the first digit of the standard deviation.
 DIGITS: Final = 3
-#: Most cells of free text have this many words. Two letters of a script without spaces count as one.
-MIN_WORDS: Final = 3
 MIN_BUCKETS: Final = 256
 IS_TEXT: Final = "it looks like free text"
 IS_EMPTY: Final = "it is empty"
@@ -77,6 +76,22 @@ def choose_buckets(cells: int) -> int:
     while buckets > MIN_BUCKETS and 2 * cells * buckets > MAX_TEXT_INPUTS:
         buckets //= 2
     return buckets
+
+
+def choose_max_categories(surveys: Iterable["ColumnSurvey"], rows: int, *, has_trees: bool) -> int:
+    """Return the most categories of a column that the user has not asked for.
+
+    Trees split a column as one feature, so only memory limits them: large columns may take as much of it as text.
+    """
+    if not has_trees:
+        return MAX_CATEGORIES
+    counts = [len(survey.texts) for survey in surveys if survey.word and not survey.dates and not survey.units]
+    inputs = 0
+    for count in sorted(count for count in counts if MAX_CATEGORIES < count <= REMEMBERED):
+        inputs += count
+        if 2 * rows * inputs > MAX_TEXT_INPUTS:
+            return count - 1
+    return REMEMBERED
 
 
 def date_parts(days: float, *, has_times: bool) -> list[str]:
@@ -165,7 +180,7 @@ class ColumnSurvey:
         self.numbers.add(numbers.values)
         self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
         if not words.any():
-            texts = [*map(read_cell_text, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
+            texts = [*map(spell_number, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
             texts = self._with_twins(table, place, texts) if len(texts) <= MAX_CATEGORIES else texts
             self.marks.add(table, place)
             self._count_clock(numbers.values, clients)
@@ -182,7 +197,7 @@ class ColumnSurvey:
         for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
             self.texts.setdefault(plain(text), " ".join(text.split()))
 
-    def proposal(self, buckets: int = BUCKETS) -> Column | str:
+    def proposal(self, buckets: int = BUCKETS, max_categories: int = MAX_CATEGORIES) -> Column | str:
         """Return the column's encoding, or why it is left out. `buckets` are for text.
 
         Raises:
@@ -194,7 +209,7 @@ class ColumnSurvey:
         if not self.values:
             return IS_EMPTY
         if self.is_categorical or (self.twins and count <= (MAX_CATEGORIES if self.has_leading_zeros else FEW)):
-            return self._category()
+            return self._category(max_categories)
         clock = IS_CLOCK if 2 * self.clock_values > self.values and not self.is_kept else None
         if not words:
             if self.doubt:
@@ -212,7 +227,7 @@ class ColumnSurvey:
             raise DataFileInvalid(
                 f"{self.word}, and most are numbers: expected a number{for_gaps()}, or {option('ignore_column')}"
             )
-        return self._category()
+        return self._category(max_categories)
 
     @property
     def words(self) -> list[str]:
@@ -235,24 +250,20 @@ class ColumnSurvey:
         self.twins += [text for text in texts if text not in numbers]
         return texts if len(texts) > len(numbers) else numbers
 
-    def _category(self) -> Category | str:
+    def _category(self, max_categories: int) -> Category | str:
         count = len(self.texts)
         different = count if count <= REMEMBERED else self.different
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
-        if (is_free or count > MAX_CATEGORIES) and not self.is_kept and self._has_sentences():
+        if (is_free or count > MAX_CATEGORIES) and not self.is_kept and are_sentences(self.texts):
             return IS_TEXT
         if count > REMEMBERED:
             return TOO_MANY_VALUES
         if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
             return "it has ids or free text"
-        if count > MAX_CATEGORIES and not self.is_kept:
-            return f"it has more than {MAX_CATEGORIES:,} categories"
+        if count > max_categories and not self.is_kept:
+            return f"it has more than {max_categories:,} categories"
         are_numbers = self.numbers.count == self.values
         return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
-
-    def _has_sentences(self) -> bool:
-        lengths = (len(text.split()) + len(UNSPACED.findall(text)) // 2 for text in self.texts)
-        return 2 * sum(length >= MIN_WORDS for length in lengths) > len(self.texts)
 
     def _date(self) -> Date | str:
         cells = [cell for table, _ in self.dates for cell in _list_date_forms(table.columns[0])]

@@ -29,6 +29,7 @@ from edgetrain.inputs.tables.cells import (
     plain_numbers,
     quote_cell,
     read_cell_text,
+    spell_number,
 )
 from edgetrain.inputs.tables.packed import Cells, PackedColumn, select_cells
 
@@ -252,7 +253,7 @@ def index_words(table: Table, place: int) -> tuple[list[str], Array]:
     values[codes] = table.numbers(place).values
     twins = find_twins(cells, values.tolist(), has_words=bool(table.numbers(place).words.any()))
     return [
-        read_cell_text(cell if math.isnan(value) or cell in twins else value)
+        read_cell_text(cell) if math.isnan(value) or cell in twins else spell_number(value)
         for cell, value in zip(cells, values.tolist(), strict=True)
     ], codes
 

@@ -25,6 +25,7 @@ from edgetrain.inputs.tables.cells import (
     plain_numbers,
     proofs,
     read_cell_text,
+    spell_number,
 )
 from edgetrain.inputs.tables.dates import (
     LOCAL,
@@ -113,6 +114,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
     (cells, codes), codes_of_gaps = distinct(table.columns[place]), gap_numbers(table.missing)
     answers = place_answers(values) if alone else _answers_together(table, place, values)
     are_numbers = sum(map(len, by_number.values())) == len(values)
+    by_number.setdefault("-0", by_number.get("0", []))  # earlier tasks may have both as categories
 
     def read(cell: Cell) -> float:
         text, numbers = read_cell_text(cell), find_readings(cell)
@@ -127,7 +129,7 @@ def read_categories(table: Table, place: int, values: Sequence[str], *, alone: b
             return same[0]
         if is_gap(cell) or (are_numbers and word in NO_NUMBER):
             return GAP
-        return answers.get(word, answers.get(read_cell_text(numbers[0]), UNKNOWN) if numbers else UNKNOWN)
+        return answers.get(word, answers.get(spell_number(numbers[0]), UNKNOWN) if numbers else UNKNOWN)
 
     places = _read_each(table, place, cells, codes, read).astype(np.int64)
     names = listed([read_cell_text(cells[at]) for at in np.flatnonzero(places == UNKNOWN)[: SHOWN + 1]])

@@ -4,13 +4,13 @@ import math
 import re
 import unicodedata
 import zlib
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import lru_cache
 from typing import Final
 
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
-from edgetrain.inputs.tables.cells import read_cell_text
+from edgetrain.inputs.tables.cells import read_cell_text, spell_number
 
 #: Thai, Lao, Myanmar, Khmer, Japanese, Chinese and Korean, in which spaces do not separate words from each other or from particles.
 UNSPACED: Final = re.compile(
@@ -23,13 +23,21 @@ NUMBER: Final = re.compile(r"[-+]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]+)?
 TOKEN: Final = re.compile(r"w[wm]*|um*|s")
 #: The characters of a word's beginning, which its inflected forms share.
 STEM: Final = 4
+#: Most cells of free text have this many words. Two letters of a script without spaces count as one.
+MIN_WORDS: Final = 3
+
+
+def are_sentences(texts: Collection[str]) -> bool:
+    """Return whether most texts have as many words as free text has."""
+    lengths = (len(text.split()) + len(UNSPACED.findall(text)) // 2 for text in texts)
+    return 2 * sum(length >= MIN_WORDS for length in lengths) > len(texts)
 
 
 def hash_words(cell: Cell, buckets: int) -> set[int]:
     """Return the buckets of a cell's tokens. A number has one spelling, because workbooks, JSON and pandas keep only its value."""
     text = read_cell_text(cell)
     if NUMBER.fullmatch(text) and math.isfinite(number := float(text)):
-        text = read_cell_text(number + 0.0)
+        text = spell_number(number)
     return {zlib.crc32(token.encode()) % buckets for token in split_words(text)}
 
 

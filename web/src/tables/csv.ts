@@ -2,6 +2,7 @@
 
 import { inputFailure } from "../failures";
 import { findReadings } from "./cells";
+import { type Row, rowsOf } from "./quotes";
 import type { Table } from "./table";
 import { plain, stripped } from "./text";
 
@@ -23,11 +24,6 @@ const ESCAPES: Readonly<Record<string, string>> = { "\t": "\\t", "\n": "\\n", "\
 const NUMBER = /^\s*[+-]?[\d.,]*(\d[eE][+-]?\d+)?\s*$/;
 /** A number that ends before its first digit, or before that of its exponent. */
 const UNFINISHED = /^([+-][.,]?|[+-]?\d[\d.,]*[eE][+-]?)$/;
-
-interface Row {
-  readonly line: number;
-  readonly cells: readonly string[];
-}
 
 /** Decode UTF-8, UTF-16 with a byte order mark, or the code page that gives the most `known` words. Throws `Failure`. */
 export function decoded(bytes: Uint8Array, known?: readonly string[]): string {
@@ -72,6 +68,11 @@ export function readCsv(
   const text = (isLog ? closeLastQuote(written) : written).replace(SEPARATOR_LINE, "");
   const { separator, header } = findHeader(text, known);
   const all = [...rowsOf(text, separator)];
+  const unclosed = all.find(({ joined }) => joined?.isUnclosed)?.joined;
+  if (unclosed !== undefined) {
+    throw inputFailure(`line ${unclosed.firstLine} has a quote that is not closed`);
+  }
+  const joinedLines = all.flatMap(({ line, joined }) => (joined ? [`${joined.firstLine}-${line}`] : []));
   const [own, below] = [namesOf(header), all.filter(({ line }) => line > (header?.line ?? 0))];
   // R writes no name for the column of its row names.
   const hasRowNames = /^[^\r\n]*[\r\n]+"/.test(text) && below.every(({ cells }) => cells.length === own.length + 1);
@@ -94,6 +95,7 @@ export function readCsv(
     lines: rows.map(({ line }) => line),
     separator,
     skipped: all.map(({ line }) => line).filter((line) => !used.has(line)),
+    ...(joinedLines.length > 0 && { joinedLines }),
     ...(cutOff && { cutOff: cutOff.line }),
   };
 }
@@ -146,31 +148,6 @@ function isRemark(cells: readonly string[], names: readonly string[], least: num
 function namesOf(header: Row | undefined): string[] {
   // NumPy's savetxt writes the names as a comment.
   return header?.cells.map((cell, at) => (at === 0 ? stripped(cell).replace(/^[# ]+/, "") : stripped(cell))) ?? [];
-}
-
-/** Yield the rows that are not empty, as Python's `csv.reader` does with `skipinitialspace`. */
-function* rowsOf(text: string, separator: string): Generator<Row> {
-  const cell = new RegExp(
-    ` *(?:"([^"]*(?:""[^"]*)*)("|$))?([^${separator}\\r\\n]*)([${separator}]|\\r\\n?|\\n|$)`,
-    "y",
-  );
-  let cells: string[] = [];
-  for (let line = 1, end = separator; end !== ""; ) {
-    const [, quoted = "", closing, bare = "", next = ""] = cell.exec(text) ?? [];
-    if (closing === "") {
-      throw inputFailure(`line ${line} has a quote that is not closed`);
-    }
-    cells.push(quoted.replaceAll('""', '"') + bare);
-    line += quoted.match(/\r\n?|\n/g)?.length ?? 0;
-    end = next;
-    if (end !== separator) {
-      if (cells.some((one) => stripped(one) !== "")) {
-        yield { line, cells };
-      }
-      cells = [];
-      line += 1;
-    }
-  }
 }
 
 /** Write rows for a spreadsheet. Text that it would run as a formula gets an apostrophe, and so stays text. */

@@ -17,6 +17,8 @@ export interface Table {
   readonly separator: string;
   /** The lines of the file that are neither the header nor a row. */
   readonly skipped?: readonly number[];
+  /** The ranges of lines that were read as one row, but may be several. */
+  readonly joinedLines?: readonly string[];
   /** A log's last line, if it was left out. */
   readonly cutOff?: number;
   readonly notation?: Notation;
@@ -44,6 +46,7 @@ export function listUnused(table: Table, columns: readonly string[]): readonly s
   return [
     ...(others.length === 0 ? [] : [`Columns that the model does not use: ${listed(others)}`]),
     ...(lines.length === 0 ? [] : [`Lines that are not rows: ${listed(lines)}`]),
+    ...(table.joinedLines ? [`Lines that quotes join into one row: ${listed(table.joinedLines)}`] : []),
     ...(table.cutOff === undefined ? [] : [`Skipped last lines that are cut off: line ${table.cutOff}`]),
   ];
 }

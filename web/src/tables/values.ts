@@ -85,6 +85,8 @@ export class Cells {
     const byText = new Map(known.map((value, at) => [plain(value), at]));
     const numbers = known.map((value) => findReadings(value).map(textOf)[0]);
     const answers = placeAnswers(known);
+    // -0 is 0, but earlier tasks may have both as categories.
+    const spell = (value: number) => textOf(numbers.includes("-0") ? value : value + 0);
     const byMeaning = (cell: string, readings: readonly string[]) => {
       const same = readings.flatMap((text) => numbers.flatMap((own, at) => (own === text ? [at] : [])));
       if (same.length > 1) {
@@ -97,7 +99,7 @@ export class Cells {
     const places = this.#each((cell) =>
       cell === "" || this.#isMissing(cell)
         ? Number.NaN
-        : (byText.get(plain(cell)) ?? byMeaning(cell, findReadings(cell).map(textOf))),
+        : (byText.get(plain(cell)) ?? byMeaning(cell, findReadings(cell).map(spell))),
     );
     const unknown = [...places].filter(([, place]) => place === UNKNOWN).map(([cell]) => cell);
     if (unknown.length > 0) {

@@ -80,6 +80,14 @@ def test_a_stray_quote_costs_only_its_own_row(pumps, folder):
     assert Watching(pumps, folder).look() == ([(3, 6)], ["a.csv, line 2 has a quote that is not closed"])
 
 
+@pytest.mark.parametrize(("separator", "lines"), [(",", [3, 4]), ("\t", [2, 3, 4])])
+def test_two_stray_quotes_hide_no_rows_between_them(pumps, folder, separator, lines):
+    (folder / "a.csv").write_text('Heat,Line,Age,Note\n1,A,5,"a\n2,B,6,b\n3,B,7,c "d"\n'.replace(",", separator))
+    rows, messages = Watching(pumps, folder).look()
+    assert [line for line, _ in rows] == lines
+    assert any("line 2 has a quote that is not closed" in message for message in messages) == (2 not in lines)
+
+
 @pytest.mark.parametrize(
     ("name", "text"), [("a.csv", HEADER + "1,A,5"), ("a.jsonl", '\n{"Heat": 1, "Line": "A", "Age": 5}')]
 )

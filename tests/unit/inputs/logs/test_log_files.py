@@ -143,6 +143,10 @@ def test_a_last_line_that_is_cut_off_is_left_out_with_a_note(tmp_path, monkeypat
 
 def test_no_other_line_counts_as_cut_off(tmp_path):
     np.testing.assert_array_equal(encode_text(write_log().rstrip())[0], EXPECTED)
-    for is_log, end in ((None, "24"), (True, "24\n25,1\n"), (True, '"24,1\n25,1\n')):
-        with pytest.raises(DataFileInvalid, match="has 1 cells"):
+    for is_log, end, message in (
+        (None, "24", "has 1 cells"),
+        (True, "24\n25,1\n", "has 1 cells"),
+        (True, '"24,1\n25,1\n', "line 106 has a quote that is not closed"),
+    ):
+        with pytest.raises(DataFileInvalid, match=message):
             read_table(tmp_path, Reading(is_log=is_log), (write_log() + end).encode())

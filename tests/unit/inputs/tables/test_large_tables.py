@@ -12,7 +12,7 @@ import pytest
 from edgetrain.common import spool
 from edgetrain.common.text import decoding
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.tables import iso_times, sheets
+from edgetrain.inputs.tables import iso_times, quotes, sheets
 from edgetrain.inputs.tables.blocks import split_text
 from edgetrain.inputs.tables.cells import distinct
 from edgetrain.inputs.tables.columns import Columns, Date, Number
@@ -142,7 +142,7 @@ def test_a_block_has_the_cells_that_csv_finds():
         text = "".join(rng.choices(["a", "é", ",", " ", '"', '"b,"', "\n", "\r"], k=rng.randint(1, 9)))
         separator = rng.choice(", ")
         if (block := split_text(text, separator, 1)) is not None:
-            reader = sheets.split_cells(text.splitlines(keepends=True), separator)
+            reader = quotes.split_cells(text.splitlines(keepends=True), separator)
             assert block.list_rows() == [(reader.line_num, tuple(cells)) for cells in reader if cells], text
             blocks += 1
     assert blocks > 300

@@ -228,6 +228,10 @@ REFUSED = {
     "two columns of labels": (CLEAN.replace("wind", "label"), ": 2 columns are named label: expected only one"),
     "an open quote": (
         CLEAN.replace("21,", '"21,'),
+        "line 3 has a quote that is not closed: remove it",
+    ),
+    "a quote that a later row closes": (
+        CLEAN.replace("21,", '"21,').replace("mild", 'mild"'),
         "line 4 has 1 cells: expected 4 (is a quote open?)",
     ),
     "a sum of numbered classes": (
@@ -239,7 +243,10 @@ REFUSED = {
         "line 4 has label 'grün': expected one of low, mild, heiß, or 0 to 2 (line 3 is not UTF-8: read as windows-1252; "
         "use --encoding to change it)",
     ),
-    "a unit that opens a quote": (CLEAN.replace("label\n", 'label\n",m/s,hPa,\n'), "is a quote open?"),
+    "a unit that opens a quote": (
+        CLEAN.replace("label\n", 'label\n",m/s,hPa,\n'),
+        "line 2 has a quote that is not closed",
+    ),
     "rows with another separator than the names": (
         CLEAN.replace(",", ";").replace("temp;wind;pressure;label", "temp,wind,pressure,label"),
         "line 2 has 1 cells: expected 4 (its separator may differ from that of the names)",

@@ -1,0 +1,112 @@
+"""Split lines of text into rows, so that no quote hides the rows below it. web/src/tables/quotes.ts has the same rules."""
+
+import csv
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from _csv import Reader
+
+TAB: Final = "\t"
+
+
+class JoinedCells(list[str]):
+    """The cells of a row whose quote may hide other rows. `is_unclosed` means that it certainly does."""
+
+    def __init__(self, cells: Iterable[str], line_count: int, *, is_unclosed: bool) -> None:
+        super().__init__(cells)
+        self.line_count = line_count
+        self.is_unclosed = is_unclosed
+
+
+def split_cells(lines: Iterable[str], separator: str, *, strict: bool = False) -> "Reader":
+    """Return a reader of the cells in lines of text, which have their line ends."""
+    return csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
+
+
+def split_rows(lines: Iterable[str], separator: str, last_line: int | None = None) -> Iterator[tuple[int, list[str]]]:
+    """Yield the number of each row's last line, and its cells. Only a quote makes it read beyond `last_line`.
+
+    Raises:
+        csv.Error: a cell is too long.
+    """
+    taken: list[str] = []
+    has_ended = False
+
+    def take_lines() -> Iterator[str]:
+        nonlocal has_ended
+        for line in lines:
+            taken.append(line)
+            yield line
+        has_ended = True
+
+    reader = split_cells(take_lines(), separator)
+    while last_line is None or reader.line_num < last_line:
+        first = reader.line_num + 1
+        taken.clear()
+        try:
+            cells = next(reader, None)
+        except csv.Error:
+            if separator != TAB or not _look_like_rows(taken, TAB):
+                raise
+            yield from enumerate(map(_split_at_tabs, taken), first)
+            continue
+        if cells is None:
+            return
+        if len(taken) == 1 and not has_ended:
+            yield first, cells
+        elif separator == TAB and _hides_rows(taken, cells, TAB) and not _is_valid(taken, TAB):
+            # Many programs write tabs between texts without escaping their quotes.
+            yield from enumerate(map(_split_at_tabs, taken), first)
+        else:
+            yield reader.line_num, _mark_if_doubtful(taken, cells, separator, has_ended=has_ended)
+
+
+def _mark_if_doubtful(lines: Sequence[str], cells: list[str], separator: str, *, has_ended: bool) -> list[str]:
+    """Return a row's cells, as `JoinedCells` if its lines may be several rows. `has_ended`: the text ends within its quote."""
+    if not any(line.strip() for line in lines[1:]):
+        return cells
+    hides_rows = _hides_rows(lines, cells, separator)
+    if not _is_valid(lines, separator):
+        return JoinedCells(cells, len(lines), is_unclosed=hides_rows or has_ended)
+    if hides_rows and _may_be_rows(lines, len(cells), separator):
+        return JoinedCells(cells, len(lines), is_unclosed=False)
+    return cells
+
+
+def _hides_rows(lines: Sequence[str], cells: Sequence[str], separator: str) -> bool:
+    """Return whether lines look like rows, and their separators are inside the cells that they were read as."""
+    if separator not in lines[0]:
+        return len(cells) == 1
+    return any(separator in cell for cell in cells) and _look_like_rows(lines, separator)
+
+
+def _look_like_rows(lines: Sequence[str], separator: str) -> bool:
+    """Return whether most lines that are not empty have as many separators as the first."""
+    counts = [line.count(separator) for line in lines if line.strip()]
+    return 2 * counts.count(lines[0].count(separator)) > len(counts)
+
+
+def _may_be_rows(lines: Sequence[str], width: int, separator: str) -> bool:
+    """Return whether the first and the last line of a valid row could each be a row of this width."""
+    if lines[-1].startswith('"'):
+        return False
+    return all(line.count(separator) + 1 >= width for line in (lines[0], lines[-1]))
+
+
+def _is_valid(lines: Sequence[str], separator: str) -> bool:
+    """Return whether each quote that opens a cell of a row is closed at the end of that cell."""
+    try:
+        next(split_cells(lines, separator, strict=True))
+    except csv.Error:
+        return False
+    return True
+
+
+def _split_at_tabs(line: str) -> list[str]:
+    """Return the cells of a single line. If a quote stays open, its quotes are ordinary characters."""
+    reader = split_cells([line, "\n"], TAB)
+    cells = next(reader)
+    if reader.line_num == 1:
+        return cells
+    return [cell.lstrip(" ") for cell in line.rstrip("\r\n").split(TAB)]
