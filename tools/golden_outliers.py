@@ -25,7 +25,7 @@ INPUTS: Final[list[tuple[tuple[int, ...], dict[str, Any]]]] = [
     ((COLUMNS.width,), {TABLE_COLUMNS: COLUMNS.to_json()}),
     ((12,), {}),
     ((65,), {}),
-    ((8, 2), {INPUT_KIND: Windows(channels=("a", "b"), rate=1, length=8, hop=8).to_json()}),
+    ((8, 3), {INPUT_KIND: Windows(channels=("aX", "b", "aY"), rate=1, length=8, hop=8).to_json()}),
     ((16,), {INPUT_KIND: Sound().to_json()}),
     ((3, 5, 3), {INPUT_KIND: Images().to_json()}),
     ((1, 70, 1), {}),

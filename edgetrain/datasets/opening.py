@@ -4,7 +4,7 @@ Readers are imported when their format is found, so arrays and images need only 
 """
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -15,7 +15,7 @@ from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import LABEL_COLUMN
-from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder
+from edgetrain.datasets.arrays.client_files import LIKE_A_TEST_SET, NPZ, ArrayFiles, ClientFolder, Listing
 from edgetrain.datasets.boxes.formats import COCO, LOOKED_AT, VOC, YOLO, Format, find_formats, other_format
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.holdout.train_test_split import HoldOut
@@ -118,7 +118,8 @@ class Folder:
         arrays = [path for path in self.files if path.suffix.lower() == NPZ]
         takes_images = task is None or (len(task.x.shape) == IMAGE and task.kind == "classification")
         images = self.image_files if takes_images else []
-        if images and declared is not None and declared.formats[0].name == "images" and not arrays:
+        is_declared = declared is not None and declared.formats[0].name == "images"
+        if images and not arrays and (is_declared or (task is not None and self.options.labels.labels_from)):
             return ["images"]
         boxes = self._boxes if task is None and (images or (self.path.is_file() and not tables)) else []
         labelled = {"images": images}
@@ -223,7 +224,7 @@ class Folder:
         Raises:
             DataFileInvalid: see `ClientFolder`.
         """
-        return ArrayFiles(self.refuse_unused_test(ClientFolder(self.path, (NPZ,), self.options.owner)))
+        return ArrayFiles(self.find_client_files((NPZ,)))
 
     @cached_property
     def tables(self) -> Tables:
@@ -233,7 +234,7 @@ class Folder:
             DataFileInvalid: see `ClientFolder`.
         """
         options = self.options
-        files = self.frames or self.refuse_unused_test(ClientFolder(self.path, ENDINGS, options.owner))
+        files = self.frames or self.find_client_files(ENDINGS)
         return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
 
     def open_annotated(self, name: str, classes: tuple[str, ...]) -> "AnnotatedFolder":
@@ -255,8 +256,9 @@ class Folder:
             return VocFolder(self.path, clients, classes, encoding, most)
         return YoloFolder(self.path, clients, classes, encoding, most, has_owner=options.owner is not None)
 
-    def refuse_unused_test(self, files: ClientFolder) -> ClientFolder:
-        """Refuse files that are a test set if another one would be drawn."""
+    def find_client_files(self, endings: Sequence[str], listing: Listing | None = None) -> ClientFolder:
+        """Return the files as `ClientFolder` does. Refuse those that are a test set if another one would be drawn."""
+        files = ClientFolder(self.path, endings, self.options.owner, listing, trains=self.options.trains)
         if files.tests and self.options.hold_out.share:
             raise DataFileInvalid(f"{self.path}: {files.tests[0]} {LIKE_A_TEST_SET}")
         return files
@@ -278,11 +280,13 @@ class Folder:
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
     def _are_in_classes(self, images: list[Path], task: Task | None) -> bool:
-        """Return whether a folder of images is one of the task's classes; without a task, whether there are several folders."""
+        """Return whether the path of an image has one of the task's classes; without a task, whether there are several folders."""
         folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
         if task is None:
             return len(folders) > 1
-        return not {*map(plain, task.labels)}.isdisjoint(plain(name) for names in folders for name in names)
+        names = {name for place in folders for name in place}
+        names |= {path.name.partition(".")[0] for path in images if "." in path.stem}
+        return not {*map(plain, task.labels)}.isdisjoint(map(plain, names))
 
     def _is_of_leaf(self, path: Path) -> bool:
         names = path.relative_to(self.path).as_posix().lower().split("/")

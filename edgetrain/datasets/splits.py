@@ -37,6 +37,7 @@ WORDS: Final = {
 SPLIT_NAMES: Final = {**WORDS, "dev": Split.VALIDATION, "eval": Split.VALIDATION}
 #: Words that a split's folder may have besides its own, as in `test_images`.
 FILLERS: Final = frozenset({"annotations", "data", "dataset", "images", "img", "imgs", "labels", "obj", "set", "split"})
+HELD_OUT_SET: Final = re.compile(r"(test(ing)?|val(id(ation)?)?)[ _-]?(set|data|dataset|split)")
 IN_TWO: Final = "Removed images from the {earlier} split that are also in the {later} split"
 TRAINED_ON: Final = "Used for training, although they are named like a test set"
 HAS_ALL: Final = "The {split} split contains all training images: they are used only for training"
@@ -56,6 +57,20 @@ def is_held_out(name: str) -> bool:
 def resembles_held_out(name: str) -> bool:
     """Return whether a name is one of a test or validation split, apart from words such as those in `test_set` and `valdata`."""
     return splits_among_classes([name]).get(name, Split.TRAINING) is not Split.TRAINING
+
+
+def find_held_out(siblings: Collection[str]) -> set[str]:
+    """Return those of a folder's tables or subfolders that are certainly a test or validation set.
+
+    `test_set` is one beside any other data. `test` may be a client, and `cats_test` too, unless all are named like splits.
+    """
+    splits = splits_among_classes(siblings)
+    held_out = {name for name, split in splits.items() if split is not Split.TRAINING}
+    if len(held_out) == len(siblings):
+        return set()
+    if len(splits) == len(siblings):
+        return held_out
+    return {name for name in held_out if HELD_OUT_SET.fullmatch(plain(name))}
 
 
 def split_name(name: str) -> list[str]:

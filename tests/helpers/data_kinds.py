@@ -3,6 +3,7 @@
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -66,8 +67,7 @@ def logs(folder):
 def sounds(folder):
     for n in range(12):
         path = folder / LABELS[n % 2] / ("", "monday")[n > 7] / f"{n}.{('wav', 'flac')[n % 3 == 0]}"
-        path.parent.mkdir(parents=True, exist_ok=True)
-        soundfile.write(path, np.full(8000, 10 * n, np.int16), 16_000)
+        make_sound(path, n)
     box_sets.write_files(folder, {"index.csv": "file,day\n1.wav,1\n"})
 
 
@@ -111,6 +111,51 @@ KINDS = {
     "logs": Kind("csv", declare(Windows(channels=("a",), rate=10, length=10, hop=10)), logs),
     "sounds": Kind("audio", declare(Sound(window=8000)), sounds, clients=2),
     **{form: Kind(form, DETECTOR, boxes(form)) for form in ("coco", "voc", "yolo")},
+}
+
+
+def make_sound(path, n):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    soundfile.write(path, np.full(8000, 10 * n, np.int16), 16_000)
+
+
+def make_log(path, n):
+    rows = "".join(f"{at / 10},{10 * n}\n" for at in range(10))
+    side_files = {"meta/device.csv": "property,value\nmodel,X\nbuild,7\n", "Annotation.csv": ""}
+    box_sets.write_files(path.parent, {path.name: f"time,a\n{rows}", **side_files})
+
+
+def make_sensor_files(path, n):
+    make_log(path.with_suffix("") / "Acc.csv", n)
+    make_log(path.with_suffix("") / "Gyro.csv", 99)
+
+
+def make_sensor_rows(path, n):
+    rows = "".join(f"{at / 10},gyro,99\n{at / 10},acc,{10 * n}\n" for at in range(10))
+    box_sets.write_files(path.parent, {path.name: f"time,sensor,a\n{rows}"})
+
+
+def write_layout(make, form, folder):
+    """Write each example to the path `form`. If that has no class, a table gets it."""
+    for n in range(12):
+        make(folder / form.format(label=LABELS[n % 2], n=n), n)
+    if "{label}" not in form:
+        rows = "".join(f"{n % 3},{Path(form.format(n=n)).name},{LABELS[n % 2]}\n" for n in range(12))
+        box_sets.write_files(folder, {"meta/list.csv": f"fold,file,vehicle\n{rows}"})
+
+
+SENSORS = declare(Windows(channels=("acc.a", "gyro.a"), sensors=("acc", "gyro"), rate=10, length=10, hop=10))
+#: Every kind of file that has one class, in every way to name that class.
+LAYOUTS = {
+    f"{make.__name__} {form}": Kind(name, task, partial(write_layout, make, form + ending))
+    for name, task, make, ending in (
+        ("images", IMAGES, make_image, ".png"),
+        ("audio", KINDS["sounds"].task, make_sound, ".wav"),
+        ("csv", KINDS["logs"].task, make_log, ".csv"),
+        ("csv", SENSORS, make_sensor_files, ".csv"),
+        ("csv", SENSORS, make_sensor_rows, ".csv"),
+    )
+    for form in ("{label}/take{n}", "anna/{label}/take{n}", "{label}.{n}", "files/take{n}")
 }
 
 

@@ -24,7 +24,7 @@ from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut as HoldOut
 from edgetrain.datasets.owners import RENAMED, client_ids
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
-from edgetrain.datasets.splits import TRAINED_ON, are_splits, is_held_out, resembles_held_out
+from edgetrain.datasets.splits import TRAINED_ON, are_splits, find_held_out, is_held_out, resembles_held_out
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.examples import array_names, check_form, checked_inputs, name_labels, read_arrays
 from edgetrain.tasks.base import Task
@@ -38,6 +38,9 @@ LIKE_A_TEST_SET: Final = (
 FOLDERS: Final = "Folders that are clients, with all files below them"
 NPZ: Final = ".npz"
 ARRAYS: Final = ("x", "y", "test_x", "test_y", SAMPLE_WEIGHT)
+
+#: Files by their names, and remarks about the other files of their folder.
+Listing = tuple[Mapping[str, Path], Remarks]
 
 
 def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, remarks: Remarks) -> dict[str, Path]:
@@ -70,11 +73,13 @@ class ClientFolder:
         folder: Path,
         endings: Sequence[str],
         owner: str | None = None,
-        listing: tuple[Mapping[str, Path], Remarks] | None = None,
+        listing: Listing | None = None,
+        *,
+        trains: bool = True,
     ) -> None:
         """List the files with these endings, and read their hashes. `folder` may be a single file.
 
-        A caller that has chosen the files passes a `listing`: these files by their names, and remarks about the others.
+        A caller that has chosen the files passes their `listing`. Unless the owner `trains`, any `tests` replace the other files.
 
         Raises:
             DataFileInvalid: there are none, one is empty, or the names do not show their clients.
@@ -91,10 +96,15 @@ class ClientFolder:
             del files[name]
         self.tests = [] if owner is None else _find_test_files([*files], self._remarks)
         clients = _assign_clients(folder, [*files], self._remarks) if owner is None else dict.fromkeys(files, owner)
+        left_out = {*self.tests}
+        reason = "Skipped, because they are a test set"
+        if self.tests and not trains:
+            left_out = files.keys() - left_out
+            reason = "Skipped, because the data have their own test set"
+        for name in sorted(left_out):
+            self._remarks.name(reason, name)
         keys = {
-            name: name if owner is not None or "/" in name else clients[name]
-            for name in files
-            if name not in self.tests
+            name: name if owner is not None or "/" in name else clients[name] for name in files if name not in left_out
         }
         self.files = {key: files[name] for name, key in keys.items()}
         self.origins = {files[name]: name.partition("/")[0] for name in keys}
@@ -262,19 +272,18 @@ def _assign_clients(folder: Path, paths: Sequence[str], remarks: Remarks) -> dic
 
 
 def _find_test_files(paths: Sequence[str], remarks: Remarks) -> list[str]:
-    """Return the files of a test or validation split: a file or folder with such a name, next to a training split and only splits."""
+    """Return the files of a test or validation split, and add those that only resemble one to the remarks."""
     parts = {path: Path(path).with_suffix("").parts for path in paths}
     siblings = defaultdict[tuple[str, ...], set[str]](set)
     for names in parts.values():
         for depth, name in enumerate(names):
             siblings[names[:depth]].add(name)
+    held_out = {above: find_held_out(names) for above, names in siblings.items()}
     tests = []
     for path, names in parts.items():
-        found = [siblings[names[:depth]] for depth, name in enumerate(names) if is_held_out(name)]
-        if any(not all(map(is_held_out, group)) and are_splits(group) for group in found):
+        if any(name in held_out[names[:depth]] for depth, name in enumerate(names)):
             tests.append(path)
-            remarks.name("Skipped, because they are a test set", path)
-        elif found or any(map(resembles_held_out, names)):
+        elif any(map(resembles_held_out, names)):
             remarks.name(TRAINED_ON, path)
     return tests
 

@@ -12,8 +12,8 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
-from edgetrain.datasets.arrays.client_files import ClientFolder, list_client_files
-from edgetrain.datasets.class_layout import CLIENTS, ClassFiles, Layout, sort_files
+from edgetrain.datasets.arrays.client_files import list_client_files
+from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
 from edgetrain.datasets.labels.choosing import advise_labels_from
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import find_usual_column, is_axis, may_have_classes
@@ -187,7 +187,7 @@ class _Opener:
             return Logs(self._folder.frames, options, sensors)
         by_first = {_get_first(files): files for files in self._logs.values()}
         listing = dict(zip(self._logs, by_first, strict=True)), self._remarks
-        found = self._folder.refuse_unused_test(ClientFolder(self._folder.path, ENDINGS, options.owner, listing))
+        found = self._folder.find_client_files(ENDINGS, listing)
         logs = [Log(key, by_first[path], found.clients[key], found.origins[path]) for key, path in found.files.items()]
         are_clients = options.client_column is None and options.clients is None
         return Logs(logs, options, sensors, found.remarks(are_clients=are_clients))
@@ -227,7 +227,7 @@ class _Opener:
             client = one.client if layout.has_owners else owner or "all"
             logs.append(Log(name, self._logs[name], client, one.origin, one.label, one.split is Split.TEST))
         if owner is None and not layout.has_owners:
-            clients = clients or min(CLIENTS, sum(not log.is_test for log in logs))
+            clients = clients or max(2, len({one.client for one in layout.files if one.split is not Split.TEST}))
         remarks = deepcopy(self._remarks)
         for name, path in self._files.files.items():
             if path in layout.tables:

@@ -49,17 +49,17 @@ def find_sensor_files(folder: LogFolder, given: Sequence[str] | None) -> tuple[s
     Raises:
         DataFileInvalid: files with other names may be the sensors of one log.
     """
-    names = [name for name, path in folder.files.items() if _has_measurements(folder.read_head(path))]
-    kinds = {plain(kind): kind for name in names for kind in KIND.findall(name)}
+    kinds = {plain(kind): kind for name in folder.files for kind in KIND.findall(name)}
     by_log = defaultdict[str, set[str]](set)
-    for name in names:
-        if found := split_sensor(name, kinds.values() if given is None else given):
+    for name, path in folder.files.items():
+        found = split_sensor(name, kinds.values() if given is None else given)
+        if found and _has_measurements(folder.read_head(path)):
             by_log[found[1]].add(found[0])
     if given is not None:
         return tuple(given) if {*given} in by_log.values() else ()
     if groups := Counter(tuple(sorted(sensors)) for sensors in by_log.values() if len(sensors) > 1):
         return groups.most_common(1)[0][0]
-    _refuse_simultaneous_files(folder, names)
+    _refuse_simultaneous_files(folder)
     return ()
 
 
@@ -104,15 +104,16 @@ def _has_measurements(head: Table | None) -> bool:
     return head is not None and bool(list_measurements(head))
 
 
-def _refuse_simultaneous_files(folder: LogFolder, names: Sequence[str]) -> None:
+def _refuse_simultaneous_files(folder: LogFolder) -> None:
     """Refuse the files of the first subfolder if they have different channels, or begin at the same date and time."""
-    parent = next((PurePosixPath(name).parent for name in names if "/" in name), None)
+    parent = next((PurePosixPath(name).parent for name in folder.files if "/" in name), None)
     heads = {
         PurePosixPath(name).stem: head
-        for name in names
+        for name in folder.files
         if PurePosixPath(name).parent == parent
         and (head := folder.read_head(folder.files[name])) is not None
         and len(head) >= limits.MIN_WINDOW_SAMPLES
+        and _has_measurements(head)
         and find_clock(head, ()) is not None
     }
     if not 1 < len(heads) <= limits.MAX_LOG_CHANNELS:

@@ -18,6 +18,7 @@ from edgetrain.inputs.tables.words import are_sentences
 
 #: Rows among which the names are searched: a title, comments, or names of groups may precede them.
 TOP: Final = 100
+LETTER: Final = re.compile(r"[^\W\d_]")
 #: pandas' name for an index without a name.
 INDEX: Final = re.compile(r"__index_level_\d+__|Unnamed: \d+(\.\d+)*")
 #: Control characters. A file with a larger share of them is binary.
@@ -89,8 +90,9 @@ def read_header(
         DataFileInvalid: they do not.
     """
     named = None if has_names is False else _find_row_of_names(top, known)
-    width = max(_count_filled(cells) for _, cells in top)
-    full = [at for at, (_, cells) in enumerate(top) if 2 * _count_filled(cells) > width]
+    filled = [_count_filled(cells) for _, cells in top]
+    width = max(filled)
+    full = [at for at, count in enumerate(filled) if 2 * count > width]
     data = next((at for at in full if any(map(is_number, top[at][1]))), len(top))
     at = (
         named
@@ -175,8 +177,12 @@ def _ask_for_header(where: str, cells: Sequence[Cell]) -> DataFileInvalid:
 def _find_row_of_names(top: Sequence[Row], known: Collection[str]) -> int | None:
     """Return the row with the most known names and cells, or None. A number is a name only if the row counts from 0, as pandas does."""
     wanted = {plain(name) for name in known}
+    needs_letters = all(map(LETTER.search, wanted))
     ranks = []
     for _, cells in top:
+        if needs_letters and not LETTER.search("".join(map(str, cells))):  # quick, for thousands of short logs
+            ranks.append((0, 0))
+            continue
         names = _names(cells)
         counts = names == tuple(map(str, range(len(names))))
         ranks.append(

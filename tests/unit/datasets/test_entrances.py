@@ -17,7 +17,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.sdk.arguments import Given, task_and_data
-from edgetrain.sdk.models import predictions
+from edgetrain.sdk.models import evaluating, predictions
 from edgetrain.tasks.builtin import objects
 from tests.helpers.data_kinds import (
     DETECTOR,
@@ -25,6 +25,7 @@ from tests.helpers.data_kinds import (
     FILES,
     IMAGES,
     KINDS,
+    LAYOUTS,
     ROWS,
     TABLE,
     arrays,
@@ -62,6 +63,10 @@ def by_device(kind, folder, _):
     return pairs((read.x, read.y["y"]))
 
 
+def by_evaluate(kind, folder, _):
+    return pairs(evaluating._read_examples(spec_of(kind.task), folder, [])[:2])
+
+
 def by_predict(kind, folder, monkeypatch):
     """Predictions take no labels, so each example's class follows from its number."""
     seen = []
@@ -89,6 +94,13 @@ ENTRANCES = {"import": by_import, "simulate": by_simulate, "site": by_site, "dev
 def test_every_entrance_reads_the_same_examples(tmp_path, monkeypatch, name, entrance):
     KINDS[name].write(box_sets.write_files(tmp_path, STRAYS))
     assert ENTRANCES[entrance](KINDS[name], tmp_path, monkeypatch) == EXPECTED
+
+
+@pytest.mark.parametrize("read", [*ENTRANCES.values(), by_evaluate])
+@pytest.mark.parametrize("name", LAYOUTS)
+def test_every_entrance_finds_the_labels_and_the_sensors(tmp_path, monkeypatch, name, read):
+    LAYOUTS[name].write(box_sets.write_files(tmp_path, {"README.txt": "Collected in spring."}))
+    assert read(LAYOUTS[name], tmp_path, monkeypatch) == EXPECTED
 
 
 @pytest.mark.parametrize("entrance", ["import", "simulate", "site", "device"])
@@ -158,8 +170,11 @@ def test_a_test_set_is_one_only_among_splits(tmp_path):
     notes = read_examples(tmp_path, spec_of(TABLE), "north", SiteData()).notes
     assert "Used for training, although they are named like a test set: test.csv" in notes
     (tmp_path / "test.csv").rename(tmp_path / "Test_set.csv")
-    notes = read_examples(tmp_path, spec_of(TABLE), "north", SiteData()).notes
-    assert "Used for training, although they are named like a test set: Test_set.csv" in notes
+    assert by_device(KINDS["tables"], tmp_path, None) == EXPECTED[:8]
+    assert by_evaluate(KINDS["tables"], tmp_path, None) == EXPECTED[8:]
+    for read in (by_import, by_site):
+        with pytest.raises(DataFileInvalid, match=r"Test_set\.csv looks like a test set"):
+            read(KINDS["tables"], tmp_path, None)
     tables(tmp_path, {"valid/a": range(3)})
     with pytest.raises(DataFileInvalid, match="valid/ may be a test set or a client"):
         by_import(KINDS["tables"], tmp_path, None)

@@ -36,6 +36,12 @@ export interface Monitored {
   readonly input: unknown;
 }
 
+interface Bounds {
+  readonly least: number;
+  readonly most: number;
+  readonly advice?: string;
+}
+
 /** Returns the remark about a value, if that is an outlier. */
 type Fence = (value: number) => string | null;
 
@@ -129,19 +135,9 @@ function buildFence(
     const [low = 0, high = 0] = known;
     const margin = (high - low) / 2;
     const [centre, reach] = [deviation === null ? low + margin : mean, DEVIATIONS * (deviation ?? (margin / 2 || 1))];
-    const [least, most] = [Math.min(centre - reach, low - margin), Math.max(centre + reach, high + margin)];
-    const range = `about ${formatRange(known)}`;
-    if (isLog && name.startsWith("log magnitude of ")) {
-      const step = Math.log(MAX_MAGNITUDE_FACTOR);
-      return enclose(low - step, high + step, `${range}; check the unit`);
-    }
-    if (isLog && name.startsWith("mean of ") && Math.abs(mean) > (deviation ?? 0)) {
-      const advice = `${range}; check the unit and the sign`;
-      return mean > 0
-        ? enclose(Math.max(least, Math.min(low, -mean / 2)), most, advice)
-        : enclose(least, Math.min(most, Math.max(high, -mean / 2)), advice);
-    }
-    return enclose(least, most, range);
+    const wide = { least: Math.min(centre - reach, low - margin), most: Math.max(centre + reach, high + margin) };
+    const { least, most, advice = "" }: Bounds = isLog ? narrowForLogs(wide, name, mean, deviation, known) : wide;
+    return enclose(least, most, `about ${formatRange(known)}${advice}`);
   }
   if (deviation === null) {
     return () => null;
@@ -153,6 +149,28 @@ function buildFence(
     mean + reach,
     `${range} is within ${USUAL_DEVIATIONS} standard deviations of their mean`,
   );
+}
+
+/** Return closer bounds for the summaries of a log in which another unit or sign shows. */
+function narrowForLogs(
+  wide: Bounds,
+  name: string,
+  mean: number,
+  deviation: number | null,
+  [low = 0, high = 0]: readonly number[],
+): Bounds {
+  if (name.startsWith("log magnitude of ")) {
+    const margin = Math.log(MAX_MAGNITUDE_FACTOR);
+    return { least: low - margin, most: high + margin, advice: "; check the unit" };
+  }
+  if (!name.startsWith("mean of ") || Math.abs(mean) <= (deviation ?? 0)) {
+    return wide;
+  }
+  const advice = "; check the unit and the sign";
+  if (mean > 0) {
+    return { ...wide, least: Math.max(wide.least, Math.min(low, -mean / 2)), advice };
+  }
+  return { ...wide, most: Math.min(wide.most, Math.max(high, -mean / 2)), advice };
 }
 
 function roundOutwards(low: number, high: number): readonly number[] {
