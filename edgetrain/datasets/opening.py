@@ -4,6 +4,7 @@ Readers are imported when their format is found, so arrays and images need only 
 """
 
 import sys
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
@@ -280,12 +281,12 @@ class Folder:
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
     def _are_in_classes(self, images: list[Path], task: Task | None) -> bool:
-        """Return whether the path of an image has one of the task's classes; without a task, whether there are several folders."""
+        """Return whether the path of an image has one of the task's classes; without a task, whether the paths show several."""
         folders = {path.relative_to(self.path).parts[:-1] for path in images} - {()}
+        prefixes = Counter(path.name.partition(".")[0] for path in images if "." in path.stem)
         if task is None:
-            return len(folders) > 1
-        names = {name for place in folders for name in place}
-        names |= {path.name.partition(".")[0] for path in images if "." in path.stem}
+            return len(folders) > 1 or sum(count > 1 for count in prefixes.values()) > 1
+        names = {*prefixes, *(name for place in folders for name in place)}
         return not {*map(plain, task.labels)}.isdisjoint(map(plain, names))
 
     def _is_of_leaf(self, path: Path) -> bool:

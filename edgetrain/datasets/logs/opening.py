@@ -14,7 +14,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
-from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.labels.choosing import DIGITS, advise_labels_from
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import find_usual_column, is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
@@ -99,7 +99,7 @@ def open_new_logs(folder: Folder) -> Logs:
         may_be_label = False
     if opener.may_have_file_labels and not may_be_label:
         return opener.label_by_files(USUAL[0], folder.options.classes)
-    if may_be_label and first.has_header and not opener.may_have_file_labels:
+    if may_be_label and first.has_header and not opener.names_may_be_classes:
         return opener.label_by_column(last)
     raise DataFileInvalid(f"{first.where} has only measurements, and no column of classes: expected {remedy}")
 
@@ -143,6 +143,12 @@ class _Opener:
     def may_have_file_labels(self) -> bool:
         """Whether there are several logs in files, so that each could have a class."""
         return len(self._logs) > 1
+
+    @property
+    def names_may_be_classes(self) -> bool:
+        """Whether the logs are more than numbered files at the top of the folder, such as `pump1.csv` and `pump2.csv`."""
+        are_numbered = len({DIGITS.sub("", name) for name in self._files.files}) == 1 and not self.has_only_subfolders
+        return self.may_have_file_labels and not are_numbered
 
     @property
     def has_only_subfolders(self) -> bool:
