@@ -142,6 +142,7 @@ class InputKind:
         has_recordings: whether predictions read its files with `encode_file`, and not with an `Encoder` of its own.
         has_silence: whether its models give all classes the same probability to say that there was nothing to classify.
         has_summaries: whether it has a `summaries.py`.
+        features: all that `list_features` of its settings can return.
     """
 
     settings: type[InputSettings]
@@ -159,6 +160,7 @@ class InputKind:
     has_recordings: bool = True
     has_silence: bool = False
     has_summaries: bool = False
+    features: tuple[str, ...] = ()
 
     @property
     def reads_tables(self) -> bool:

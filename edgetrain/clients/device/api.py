@@ -346,7 +346,7 @@ def _describe_interval(every: float | None) -> dict[str, str]:
 
 def _describe_runtimes() -> dict[str, str]:
     """Return the headers that say which models this device runs. ONNX Runtime may be installed while it runs."""
-    kinds = {INPUT_KINDS: ",".join(kind.name for kind in KINDS)}
+    kinds = {INPUT_KINDS: ",".join(name for kind in KINDS for name in (kind.name, *kind.features))}
     return (
         RUNS_ANY_MODEL
         | RUNS_LEARNERS

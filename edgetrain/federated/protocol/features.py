@@ -17,7 +17,6 @@ from edgetrain.contracts.learners import LEARNER_NAMES
 from edgetrain.contracts.metrics import OVERLAPS
 from edgetrain.contracts.tasks import AVERAGE_BOXES, ROUNDED_FEATURES
 from edgetrain.inputs.declarations import find_kind, find_settings
-from edgetrain.inputs.logs.spec import SEVERAL_SENSORS
 from edgetrain.inputs.registry import KINDS
 
 #: What every client has known from the first version on. Anything else is a feature of the same name.
@@ -62,7 +61,6 @@ FEATURES: Final = frozenset(
         TRAINER_2,
         DICE,
         TEXT_COLUMNS,
-        SEVERAL_SENSORS,
         AVERAGE_BOXES,
         ROUNDED_FEATURES,
         TRAIN_METRICS,
@@ -72,6 +70,7 @@ FEATURES: Final = frozenset(
         *(STRATEGY + name for name in get_args(ClientSideName)),
         *(LEARNER + name for name in LEARNER_NAMES),
         *(INPUT + kind.name for kind in KINDS),
+        *(name for kind in KINDS for name in kind.features),
     }
     - BASELINE_SETTINGS
     - BASELINE_CHOICES

@@ -191,6 +191,7 @@ LOGS: Final = InputKind(
     media_types=("text/csv",),
     can_be_followed=True,
     has_summaries=True,
+    features=(SEVERAL_SENSORS,),
     noun="logs",
     reading_options=(*READING, "rate", "time_column"),
 )

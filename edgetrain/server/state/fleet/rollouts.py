@@ -20,7 +20,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageE
 from edgetrain.federated.fleet.rollouts import compute_first_percent, set_percent
 from edgetrain.federated.privacy.audience import describe_device_audience
 from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
-from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.declarations import find_encoding_settings, find_kind
 from edgetrain.models.evaluation.comparison import compare_versions, warn_about
 from edgetrain.models.evaluation.onnx_checks import read_onnx_caveats
 from edgetrain.models.inference.versions import add_attached_files, add_attached_onnx, check_usable, is_detector
@@ -258,7 +258,7 @@ def _mark_needs(
     ordered = {rollout.ordered.version, rollout.ordered.previous}
     kinds = {*((current and current.input_kinds) or ())}
     if new and spec and not (kind := find_kind(spec)).is_baseline:
-        kinds.add((new.version, kind.name))
+        kinds.update((new.version, name) for name in (kind.name, *find_encoding_settings(spec).list_features()))
     marks: dict[str, set[Any]] = {
         "input_kinds": {(version, name) for version, name in kinds if version in ordered},
         "not_detectors": not_detectors & ordered,
