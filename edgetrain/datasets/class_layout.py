@@ -14,7 +14,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.formats import FORMATS, find_formats, other_format
 from edgetrain.datasets.class_names import are_classes_second, note_spellings
 from edgetrain.datasets.labels.base import FOLDERS, Found, Labelling, LabelOptions
-from edgetrain.datasets.labels.choosing import LabelSearch, advise_labels_from
+from edgetrain.datasets.labels.choosing import LabelSearch, advise_label_places
 from edgetrain.datasets.labels.paths import label_by_folders
 from edgetrain.datasets.labels.split_folders import SPLIT_OR_NOT, find_splits
 from edgetrain.datasets.owners import client_ids, format_client_id, spread
@@ -136,7 +136,7 @@ def sort_files(
         if found and not damaged and labelling.labels_from != FOLDERS:
             example = paths[0].relative_to(folder).as_posix()
             raise DataFileInvalid(
-                f"{folder} has only {wanted.noun} {labelling.lack}, such as {example}: expected {advise_labels_from()}"
+                f"{folder} has only {wanted.noun} {labelling.lack}, such as {example}: expected {advise_label_places()}"
             )
         raise DataFileInvalid(f"{folder}: {_explain_no_files(wanted, remarks, owner)}")
     if classes is not None:
@@ -247,8 +247,8 @@ def _explain_no_files(wanted: ClassFiles, remarks: Remarks, owner: str | None) -
         return ". ".join([f"no {wanted.noun} are left", *skipped])
     expected = f"CLASS/{wanted.example}: expected one folder per class"
     if owner is None:
-        return f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class; or {advise_labels_from()}"
-    return f"no {wanted.noun} in {expected}{wanted.other_layout}; or {advise_labels_from()}"
+        return f"no {wanted.noun} in CLIENT/{expected}, or one folder per client with one subfolder per class; or {advise_label_places()}"
+    return f"no {wanted.noun} in {expected}{wanted.other_layout}; or {advise_label_places()}"
 
 
 def _count_default_clients(found: Sequence[Found]) -> int:

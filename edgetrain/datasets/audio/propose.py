@@ -11,7 +11,7 @@ from edgetrain.datasets.audio import survey
 from edgetrain.datasets.audio.source import FILES, count_samples
 from edgetrain.datasets.class_layout import find_layout
 from edgetrain.datasets.kinds import Proposal, TaskRequest
-from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.proposals import (
     CLASS_METRICS,
     OF_CLIENTS,
@@ -83,7 +83,7 @@ def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[P
     if len(labels) == 1:
         lack = (
             f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background; or "
-            f"{advise_labels_from()}"
+            f"{advise_label_places()}"
         )
         raise UsageError(". ".join([lack, *layout.remarks.sentences()]))
     for one in layout.files:

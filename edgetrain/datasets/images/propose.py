@@ -20,7 +20,7 @@ from edgetrain.datasets.images.task_files import (
 )
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.labels.base import LabelOptions
-from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.proposals import OF_CLIENTS
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
@@ -83,7 +83,7 @@ def propose_from_folder(
         return source, [*reasons, *advice]
     labels = merge_spellings(image.label for image in layout.files)
     if len(labels) == 1:
-        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes; or {advise_labels_from()}"
+        lack = f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes; or {advise_label_places()}"
         raise DataFileInvalid(". ".join([lack, *layout.remarks.sentences()]))
     network, reasons = _settle_network(model, suitable, why, say)
     largest = max(Counter(one.client for one in layout.files if one.split is not Split.TEST).values(), default=0)

@@ -74,7 +74,7 @@ class Labelling:
         """Say where the classes are, and name some."""
         return f"{self.place} ({listed(self.list_classes())})"
 
-    def agrees_with(self, other: "Labelling") -> bool:
+    def has_same_classes(self, other: "Labelling") -> bool:
         """Return whether both divide their common files into the same classes, whatever they call them."""
         common = self.labels.keys() & other.labels.keys()
         pairs = {(plain(self.labels[path].label), plain(other.labels[path].label)) for path in common}

@@ -29,7 +29,7 @@ DIGITS: Final = re.compile(r"\d+")
 WORD: Final = re.compile(r"[^\W_]+")
 
 
-def advise_labels_from() -> str:
+def advise_label_places() -> str:
     """Return the option that names the place of the classes, with its values, to follow "expected"."""
     return f"{option('labels_from')} with {FOLDERS}, {NAMES}, a table that lists the files, or a pattern such as {EXAMPLES}"
 
@@ -67,7 +67,7 @@ class LabelSearch:
         if given not in (FOLDERS, NAMES) and "{" not in given:
             path = next((path for path in (self.folder / given, from_home(given)) if path.is_file()), None)
             if path is None:
-                raise UsageError(f"there is no table {given}: expected {advise_labels_from()}")
+                raise UsageError(f"there is no table {given}: expected {advise_label_places()}")
             table = read_file_table(path, self._finder, self.options)
             return label_by_tables(self.folder, [table], self.options, self.classes)
         if self.options.names_columns:
@@ -138,9 +138,9 @@ class LabelSearch:
     def _require_one(self, likely: Sequence[Labelling]) -> Labelling:
         if not likely:
             raise DataFileInvalid(
-                f"{self.folder} does not show the classes of its files: expected {advise_labels_from()}"
+                f"{self.folder} does not show the classes of its files: expected {advise_label_places()}"
             )
-        if all(map(likely[0].agrees_with, likely[1:])):
+        if all(map(likely[0].has_same_classes, likely[1:])):
             return likely[0]
         places = ", or ".join(one.describe() for one in likely)
         options = " or ".join(option("labels_from", shlex.quote(one.labels_from)) for one in likely)

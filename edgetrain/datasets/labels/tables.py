@@ -103,7 +103,7 @@ def label_by_tables(
     columns = [options.label_column] if options.label_column else largest.list_label_columns(classes) or others
     if len(columns) == 1 or largest.list_label_columns(classes):
         first, *rest = (_read_column(folder, tables, column, options.client_column) for column in columns)
-        if all(map(first.agrees_with, rest)):  # the classes' numbers, and their names
+        if all(map(first.has_same_classes, rest)):  # the classes' numbers, and their names
             return min([first, *rest], key=lambda one: all(map(is_number, one.list_classes())))
     raise UnclearLabels(
         f"{largest.path} lists the files, but does not show which column has their classes: expected "

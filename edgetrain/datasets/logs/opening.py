@@ -14,7 +14,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
-from edgetrain.datasets.labels.choosing import DIGITS, advise_labels_from
+from edgetrain.datasets.labels.choosing import DIGITS, advise_label_places
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import find_usual_column, is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
@@ -91,7 +91,7 @@ def open_new_logs(folder: Folder) -> Logs:
         return opener.label_by_column(last)
     remedy = option("label_column")
     if opener.may_have_file_labels:
-        remedy += f", or {advise_labels_from()}"
+        remedy += f", or {advise_label_places()}"
     if with_classes:
         raise DataFileInvalid(f"{first.where}: the labels may be in {listed(with_classes)}: expected {remedy}")
     may_be_label = len(places) > 1 and not is_axis(first, places[-1])

@@ -25,7 +25,7 @@ from edgetrain.datasets.growth import Growth, find_table_growth
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
-from edgetrain.datasets.labels.choosing import advise_labels_from
+from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.labelled import (
     LabelledWindows,
@@ -328,7 +328,7 @@ class LogSource(RecordingSource):
     def _read_labels(self, log: Table, skipped: Counter[str]) -> tuple[Array, list[int]]:
         """Return each row's labels or NaN, and the positions of their columns. Rows of new classes may be added to `skipped`."""
         if self._has_classes:
-            log.place(self._form.learned[0], f"{label_remedy()}; or {advise_labels_from()}")
+            log.place(self._form.learned[0], f"{label_remedy()}; or {advise_label_places()}")
         # The files of several sensors have the same line numbers, so a further column tells their rows apart.
         known = replace(log, names=(*log.names, ""), columns=[*log.columns, np.arange(len(log))], notes=[])
         if self._skips_new_classes and (place := log.find(self._form.learned[0])) is not None:

@@ -76,7 +76,7 @@ def test_the_second_epsilon_is_that_of_a_binomial_number_of_gaussian_rounds(nois
 
 
 @pytest.mark.parametrize("noise", [0.3, 1.0, 7.0, 300.0])
-def test_gaussian_noise_without_sampling_agrees_with_dp_accounting(noise):
+def test_gaussian_noise_without_sampling_has_same_classes_dp_accounting(noise):
     epsilon = compute_gaussian_epsilon(noise**-2, 1e-5)
     assert epsilon == pytest.approx(dp_accounting.get_epsilon_gaussian(noise, 1e-5), rel=1e-6)
     assert calibrate_gaussian_noise(epsilon, 1e-5) == pytest.approx(noise, rel=1e-6)

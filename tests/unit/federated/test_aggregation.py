@@ -295,7 +295,7 @@ def test_closing_refuses_a_partial_sum_of_another_model() -> None:
 @given(
     values=st.lists(st.one_of(delta, st.just(float("nan"))), min_size=1, max_size=8), bound=st.sampled_from([B, 1.0])
 )
-def test_check_values_agrees_with_arithmetic(values: list[float], bound: float) -> None:
+def test_check_values_has_same_classes_arithmetic(values: list[float], bound: float) -> None:
     part = np.float32(values)
     if np.isnan(part).any():
         with pytest.raises(UpdateNotFinite, match=r"^w has NaN"):
