@@ -4,6 +4,7 @@ import re
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
+from itertools import compress
 from pathlib import PurePosixPath
 from typing import Final
 
@@ -34,6 +35,8 @@ KIND: Final = re.compile(
 COLUMN: Final = re.compile(r"sensor([ _-]?(type|name|id))?")
 #: A column's words take turns if they change in this share of the rows.
 MIN_CHANGES: Final = 0.9
+#: The fewest rows of a sensor in the first log.
+MIN_ROWS: Final = 3
 
 
 def parse_sensors(given: str | Sequence[str] | None) -> tuple[str, ...] | None:
@@ -75,7 +78,9 @@ def find_sensor_column(log: Table, taken: Collection[str], given: Sequence[str] 
         if not name or place in others or len(distinct(top.columns[place])[0]) > limits.MAX_LOG_CHANNELS:
             continue
         cells, codes = distinct(log.columns[place])
-        values = sorted({plain(text): text for text in map(read_cell_text, cells) if text}.values())
+        # A word in only a few rows is a damaged line or an event.
+        texts = map(read_cell_text, compress(cells, np.bincount(codes) >= MIN_ROWS))
+        values = sorted({plain(text): text for text in texts if text}.values())
         if given:
             if {*map(plain, given)} <= {*map(plain, values)}:
                 return Sensors(tuple(given), name)

@@ -63,7 +63,7 @@ def predict(settings, frame):
         ({"anna/wrist": ACC, "anna/ankle": GYRO}, {"sensors": ["wrist", "ankle"]}),
         ({"anna/acc": ACC.drop(columns="time"), "anna/gyro": GYRO.drop(columns="time")}, {"rate": 20}),
         ({"anna": STACKED}, {}),
-        ({"anna": IN_TURNS}, {}),
+        ({"anna": pd.concat([ACC[:1].assign(kind="cc"), IN_TURNS])}, {}),
         ({"anna": IN_TURNS.assign(time=IN_TURNS.time // 1000)}, {"rate": 20}),
         ({"all": IN_TURNS.assign(who="anna")}, {"client_column": "who"}),
     ],
