@@ -98,7 +98,7 @@ class PlottedAnswers(Contract):
     answers: tuple[float, ...]
 
 
-class Assessment(Contract):
+class AnswerResults(Contract):
     """A model's results on test examples, beside those of the constant answer. What sites or devices do not share is empty."""
 
     metric: str = Field(description="The task's first metric, or `loss`.")
@@ -132,12 +132,26 @@ class Assessment(Contract):
     untrained: tuple[str, ...] = Field(
         default=(), exclude_if=lambda names: not names, description="Classes with test examples, and none for training."
     )
+
+    def shortened(self) -> Self:
+        """Return what a version's lineage has."""
+        first = {name: dict([*getattr(self, name).items()][:MAX_PUBLISHED_ROWS]) for name in ("classes", "numbers")}
+        names = {name: getattr(self, name)[:MAX_PUBLISHED_ROWS] for name in ("never_given", "untrained")}
+        return drop_examples(self.model_copy(update={**first, **names}))
+
+
+class Assessment(AnswerResults):
+    """A model's results on its test set, also by client, and those for new clients if folds have measured them."""
+
     image_model: str | None = optional("The name of the model, if it classifies colour images.")
     by_client: ByClient = None
     plotted: Annotated[dict[str, PlottedAnswers], SINGLE_EXAMPLES] = Field(
         default={},
         exclude_if=lambda plotted: not plotted,
         description="For the first three `numbers`. In the API, only administrators get them.",
+    )
+    new_clients: AnswerResults | None = optional(
+        "The results of folds of clients, each tested by a model without it. The other fields are then those of known clients."
     )
 
     def list_tested_classes(self) -> set[str]:
@@ -153,10 +167,9 @@ class Assessment(Contract):
         return {ASSESSMENT: self.shortened().model_dump(mode="json", exclude_defaults=True)}
 
     def shortened(self) -> Self:
-        """Return what a version's lineage has."""
-        first = {name: dict([*getattr(self, name).items()][:MAX_PUBLISHED_ROWS]) for name in ("classes", "numbers")}
-        names = {name: getattr(self, name)[:MAX_PUBLISHED_ROWS] for name in ("never_given", "untrained")}
-        return drop_examples(self.model_copy(update={**first, **names}))
+        """See `AnswerResults`."""
+        new_clients = None if self.new_clients is None else self.new_clients.shortened()
+        return super().shortened().model_copy(update={"new_clients": new_clients})
 
 
 class PublishedResult(Contract):
@@ -165,3 +178,4 @@ class PublishedResult(Contract):
     metrics: dict[str, float] = Field(default_factory=dict)
     intervals: dict[str, tuple[float, float]] = Field(default_factory=dict)
     is_private: bool = Field(default=False, exclude_if=lambda is_private: not is_private)
+    is_from_folds: bool = Field(default=False, exclude_if=lambda is_from_folds: not is_from_folds)

@@ -27,6 +27,10 @@ class Baseline(Document):
     )
     gaining: int | None = Field(default=None, description="Clients that do better with the run's model than alone.")
     losing: int | None = Field(default=None, description="Clients that do better alone.")
+    for_others: float | None = Field(
+        default=None,
+        description="With folds of clients: the first metric of the clients' own models on each other's test examples.",
+    )
 
 
 INTERRUPTED: Final = Baseline(reason="interrupted")

@@ -11,6 +11,13 @@ from edgetrain.contracts.tasks import Kind, TensorSpec
 
 #: In place of a data set's id, if the operator has no data.
 AT_SITES: Final = "at-sites"
+#: The key in an index's `source` that asks runs to measure new clients by folds of clients.
+CLIENT_FOLDS: Final = "client_folds"
+#: The caveat of every result on such data that has no folds.
+KNOWN_CLIENTS: Final = (
+    "The test examples are those of clients that also train, so new clients may do much worse: "
+    "for a test on whole clients, import or simulate with `--test-clients 0.2`."
+)
 
 
 class ClientData(Contract):
@@ -124,9 +131,15 @@ class DataIndex(Contract):
         """Return whether its numbers of examples are known (`ClientData.is_counted`)."""
         return all(client.is_counted for client in self.clients)
 
+    @property
+    def has_client_folds(self) -> bool:
+        """Return whether its models are meant for new clients, although all clients train (ADR 62)."""
+        return CLIENT_FOLDS in self.source
+
     def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
         """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""
-        return self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
+        caveats = self.caveats if base_version is None else (*self.caveats, *self.earlier_caveats)
+        return (*caveats, KNOWN_CLIENTS) if self.has_client_folds else caveats
 
     @classmethod
     def without_data(cls, task: str) -> Self:

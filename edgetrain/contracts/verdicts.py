@@ -4,7 +4,7 @@ from html import escape
 
 from pydantic import Field
 
-from edgetrain.contracts.assessment import Assessment, ClientResults
+from edgetrain.contracts.assessment import AnswerResults, Assessment, ClientResults
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.quality import Quality
 
@@ -50,6 +50,11 @@ class Verdict(Document):
         """Return the results by client, if they are known."""
         results = self.quality or self.assessment
         return None if results is None else results.by_client
+
+    @property
+    def new_clients(self) -> AnswerResults | None:
+        """Return the results for new clients, if folds of clients have measured them."""
+        return None if self.assessment is None else self.assessment.new_clients
 
     def sentences(self, *, is_promoted: bool = False) -> list[str]:
         """Return what is said at the end of a training or a run. A detector's summary calls it poor, so a warning needs a promotion."""

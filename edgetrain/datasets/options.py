@@ -111,8 +111,7 @@ class DataOptions:
         str | float | Sequence[str] | None,
         Option(
             SPLIT,
-            "Test on whole clients, which do not train: about this share of them, such as 0.2, or those with these names. "
-            "It is the default for logs and sound of five or more clients.",
+            "Test on whole clients, which do not train: about this share of them, such as 0.2, or those with these names.",
             metavar="SHARE|A,B,...",
         ),
     ] = None

@@ -100,6 +100,8 @@ class ClientSource(ABC):
     has_owners: bool = True
     #: The clients that only test. See `hold_out_clients`.
     test_clients: frozenset[str] = frozenset()
+    #: Whether all clients train, and runs measure new clients by folds of them.
+    has_client_folds: bool = False
     #: What `choose_default_test` has to tell the user.
     test_reason: str = ""
     #: If all files are read for one owner without a hold-out: split -> whom an import would give its rows, and how many in a row.
@@ -116,7 +118,7 @@ class ClientSource(ABC):
         self.test_clients = choice.choose(self.list_clients())
 
     def choose_default_test(self, earlier: DataIndex | None) -> None:  # noqa: B027 (most sources have no such default)
-        """Set the `test_clients`, if that is the default for such data. The clients of the task's `earlier` data keep their sides."""
+        """Set `test_clients` or `has_client_folds`, if that is the default. The clients of the task's `earlier` data keep their sides."""
 
     def list_clients(self) -> set[str]:
         """Return the clients that have examples."""

@@ -30,12 +30,16 @@ class InputSettings(Contract):
     kind: ClassVar[str]
     #: Whether examples come from long recordings, in which neighbours resemble each other.
     is_series: ClassVar[bool] = False
-    #: Whether imports with enough clients hold out whole clients by default (`edgetrain.datasets.holdout.new_clients`).
+    #: Whether data with enough clients get a verdict for new clients by default (`edgetrain.datasets.holdout.new_clients`).
     tests_new_clients: ClassVar[bool] = False
 
     def count_repeats(self) -> float:
         """Return how many training examples are made from the same data."""
         return 1
+
+    def count_copies(self) -> int:
+        """Return how many altered copies follow each imported training example."""
+        return 0
 
     @property
     def shape(self) -> tuple[int, ...] | None:

@@ -19,9 +19,10 @@ def make_spec(features, labels, kind="classification", outputs=None, settings=No
     return add_learner(SPEC.model_copy(update=fields | more), settings or Linear())
 
 
-def solve(spec, x, y, weights=None, clients=(slice(None),)):
+def solve(spec, x, y, weights=None, clients=(slice(None),), *, is_exact=True):
     """Return the kernel and the bias. `clients` has the rows of each."""
     learner, total = create_learner(spec), 0
+    learner.is_exact = is_exact
     for rows in clients:
         batch = Batch(np.float32(x[rows]), np.float32(y[rows]), None if weights is None else np.float32(weights[rows]))
         sums = learner.compute_sums({}, batch, Step(1, 0)).sums
@@ -38,3 +39,6 @@ class Program(StandaloneProgram):
 
     def infer(self, weights, x):
         return x @ weights["kernel"] + weights["bias"]
+
+    def skip_frozen_layers(self):
+        return self

@@ -23,7 +23,9 @@ def test_a_device_answers_streams_as_the_simulated_models_answer_files(tmp_path:
     labels = {}
     for task, file in (("moves", "day.csv"), ("whistles", "room.wav")):
         (simulated,) = (text for command, text in printed.items() if f"simulate --task {task}" in command)
-        assert "Test clients, which do not train (2)" in simulated
+        (federated,) = (text for command, text in printed.items() if f"federate --task {task}" in command)
+        for text in (simulated, federated):
+            assert float(re.findall(r"For new clients, its accuracy is ([\d.]+) % .* of 6 clients", text)[0]) >= 95
         assert float(re.findall(r"^round 1/1: .* accuracy ([\d.]+) %", simulated, re.M)[0]) >= 95
         lines = printed[f"edgetrain predict {task}-model {file}"].splitlines()
         rows = [*csv.DictReader([lines[0], *(line for line in lines if re.match(r"[\d.]+,", line))])]

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { type Model, Models, type Rollout, type Version } from "../src/console/models/models";
 import { listLiveSentences } from "../src/console/models/verdict";
 import { metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
+import { Verdict } from "../src/console/responses";
 import { messageFor } from "../src/failures";
 import { failureOf, fakeService, refusal } from "./service";
 
@@ -122,6 +123,13 @@ test("describes a version's metrics and origin", () => {
   };
   expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);
   expect(metricsOf({ ...version, client_means: ["loss"] })[1]).toEqual(["loss (mean over clients)", "0.13"]);
+  const empty = { baseline: {}, intervals: {}, classes: {}, confusion: {}, numbers: {} };
+  const results = { ...empty, metric: "accuracy", examples: 9, scores: { accuracy: 0.66 } };
+  const verdict = Verdict({ is_poor: false, summary: "", assessment: { ...results, new_clients: results } }, "verdict");
+  expect(metricsOf({ ...version, verdict }).slice(0, 2)).toEqual([
+    ["accuracy for new clients", "66.0\u00a0%"],
+    ["accuracy for known clients", "95.6\u00a0%"],
+  ]);
   const lineages = [
     { run_id: "monday", round: 15, base_version: 1 },
     { training_id: "t-1" },

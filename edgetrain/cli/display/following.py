@@ -280,6 +280,7 @@ def line_of(round_: "RoundDocument", rounds: int | None) -> str:
 def closing_words(document: "RunDocument") -> str:
     """Describe the result of a successful run in one sentence."""
     from edgetrain.models.detection.baselines import worse_than_constant
+    from edgetrain.models.evaluation.assessments import name_main_score
 
     count = len(document.rounds)
     rounds = f"{count} round{'' if count == 1 else 's'}"
@@ -291,6 +292,9 @@ def closing_words(document: "RunDocument") -> str:
         rounds += f" of {document.input.rounds} ({why})"
     deviation = document.rounds[-1].metrics_deviation if count else None
     scored = scores.listed(document.model.metrics or {}, deviation, document.model.client_means or ())
+    if (verdict := document.model.verdict) is not None and (new := verdict.new_clients) is not None:
+        name = name_main_score(new)
+        scored = f"new clients: {scores.listed({name: new.scores[name]}, None, ())}; known clients: {scored}"
     model = f"model {document.model.task} version {document.model.version}"
     private = spent_privacy(document)
     result = f"run {document.run_id}: {rounds}, {model}" + (f" ({scored})" if scored else "")

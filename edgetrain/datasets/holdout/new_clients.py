@@ -1,4 +1,4 @@
-"""The default test set of recordings: whole clients, if there are enough (ADR 62)."""
+"""The default test of recordings on new clients: folds of clients, or else whole clients that do not train (ADR 62)."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping
@@ -9,6 +9,7 @@ from pydantic import ValidationError
 
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import DataIndex
+from edgetrain.contracts.learners import Linear
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
 from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.sources import ClientSource
@@ -16,7 +17,11 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.declarations import Settings, find_settings
 from edgetrain.tasks.base import Task
 
-MIN_CLIENTS: Final = 5
+#: A solved last layer is tested by folds if the number of clients is in this range.
+MIN_CLIENTS: Final = 3
+MAX_FOLDED_CLIENTS: Final = 30
+#: Otherwise whole clients are held out, if there are at least this many.
+MIN_TO_HOLD_OUT: Final = 5
 SHARE: Final = 0.2
 #: An interval over clients needs so many.
 MIN_TEST_CLIENTS: Final = 2
@@ -56,6 +61,18 @@ class RecordingSource(ClientSource):
             return
         if settings is None or not settings.tests_new_clients or len(classes := self.list_classes()) < MIN_CLIENTS:
             return
+        # In a task for private runs, no client's labels may decide the test, and noise rules out folds.
+        if isinstance(self._task.learner, Linear) and not hold_out.is_apart and _suit_folds(classes, earlier):
+            self.has_client_folds = True
+            self.test_reason = (
+                "All clients train, and folds of them give the verdict for new clients. "
+                f"A private run needs {option('test_clients', '0.2')} for that"
+            )
+        elif len(classes) >= MIN_TO_HOLD_OUT:
+            self._hold_out_drawn(hold_out, classes, earlier)
+
+    def _hold_out_drawn(self, hold_out: ImportHoldOut, classes: ClientClasses, earlier: DataIndex | None) -> None:
+        """Draw the test clients and say what they cost, or say why there are none."""
         trained = {one.client for one in earlier.clients} if earlier else set()
         tested = earlier.source.get("test_clients", ()) if earlier else ()
         visible = dict.fromkeys(classes, ()) if hold_out.is_apart else classes
@@ -63,7 +80,10 @@ class RecordingSource(ClientSource):
         of_all, of_some = option("test_share", "0.1"), option("test_clients", "A,B")
         if chosen and _has_enough_classes(classes, chosen):
             self.test_clients, self._hold_out = chosen, replace(hold_out, share=0, together=0)
-            self.test_reason = f"So the verdict is for new clients. To train on all {len(classes):,}, add {of_all}"
+            self.test_reason = (
+                f"So the verdict is for new clients, but the model learns from only {len(classes) - len(chosen):,} clients, "
+                f"which can make it worse. To train on all {len(classes):,}, add {of_all}"
+            )
             return
         why = "the clients have too few classes in common"
         if trained.issuperset(classes):
@@ -73,21 +93,55 @@ class RecordingSource(ClientSource):
         self.test_reason = f"No whole client is held out, because {why}. For a verdict on new clients, add {of_some}"
 
 
+def _suit_folds(classes: ClientClasses, earlier: DataIndex | None) -> bool:
+    """Return whether the clients are few and share most classes. A task that had enough clients keeps its kind of test."""
+    if earlier is not None and (earlier.test_row_clients or len(earlier.clients) >= MIN_CLIENTS):
+        is_allowed = earlier.has_client_folds
+    else:
+        is_allowed = len(classes) <= MAX_FOLDED_CLIENTS
+    if not is_allowed:
+        return False
+    holders = _count_holders(classes)
+    shared = sum(count > 1 for count in holders.values())
+    return not holders or 2 * shared > len(holders)
+
+
+def _count_holders(classes: ClientClasses) -> Counter[int]:
+    """Return how many clients have each class."""
+    return Counter(label for own in classes.values() for label in own)
+
+
 def draw_test_clients(
     classes: ClientClasses, seed: int, trained: Collection[str] = (), tested: Collection[str] = ()
 ) -> frozenset[str]:
     """Return the clients that `tested` before, and others up to about `SHARE` but fewer than half of all.
 
-    None has `trained` before, and each class keeps a client that trains.
+    None has `trained` before. Each class keeps a client that trains, and gets one that tests if that is possible.
     """
     draw, chosen = ClientChoice(seed=seed).draw, set[str]()
-    holders = Counter(label for own in classes.values() for label in own)
-    for client in sorted({*classes} - {*trained}, key=lambda one: (one not in tested, draw(one))):
-        is_drawn = draw(client) < SHARE and 2 * (len(chosen) + 1) < len(classes)
+    candidates = sorted({*classes} - {*trained}, key=draw)
+    holders = _count_holders(classes)
+    most = (len(classes) - 1) // 2
+
+    def add_unless_needed(client: str) -> None:
         is_needed = len(chosen) + 1 == len(classes) or any(holders[label] == 1 for label in classes[client])
-        if (client in tested or is_drawn or len(chosen) < MIN_TEST_CLIENTS) and not is_needed:
+        if client not in chosen and not is_needed:
             chosen.add(client)
             holders.subtract(classes[client])
+
+    for client in candidates:
+        if client in tested:
+            add_unless_needed(client)
+    for label in sorted(holders, key=lambda one: (holders[one], one)):  # the rarest first
+        for client in candidates:
+            if len(chosen) >= most or any(label in classes[one] for one in chosen):
+                break
+            if label in classes[client]:
+                add_unless_needed(client)
+    for client in candidates:
+        is_drawn = draw(client) < SHARE and len(chosen) < most
+        if is_drawn or len(chosen) < MIN_TEST_CLIENTS:
+            add_unless_needed(client)
     return frozenset(chosen)
 
 

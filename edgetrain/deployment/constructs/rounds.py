@@ -297,7 +297,7 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
     ),
     "EvaluateModel": (
         "EvaluationData",
-        # A run's last detector is also measured on some training images.
+        # A run's last detector is also measured on some training images, and folds of clients on their examples.
         Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_EXAMPLES, OWN_STATE))),
     ),
 }

@@ -51,6 +51,8 @@ class Learner(ABC):
     max_term: int
     rounds: int
     max_rounds: int | None = None
+    #: False allows faster arithmetic whose last bits depend on the processor, for models that are only measured.
+    is_exact: bool = True
 
     @abstractmethod
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:

@@ -61,6 +61,10 @@ class Sound(InputSettings):
         """The shape of an example."""
         return (self.window,)
 
+    def count_copies(self) -> int:
+        """Return `copies`."""
+        return self.copies
+
     def describe_meaning(self) -> dict[str, Any]:
         """Return the settings on which trained weights depend."""
         return {"rate": self.rate, "window": self.window}

@@ -6,7 +6,7 @@ from typing import Final
 from edgetrain.common.text.figures import counted, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import SHORT_METRICS, metric_of
-from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.assessment import AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
@@ -48,8 +48,42 @@ def _judge_by_r2(metrics: Mapping[str, float], result: str, unknown: str, remedy
 
 def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: str, *, is_private: bool) -> Verdict:
     """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
+    known = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(update={"assessment": found})
+    if found.new_clients is None:
+        return known
+    new = _judge_results({}, found.new_clients, "more clients", is_private=is_private)
+    sentences = [f"For new clients, {_uncapitalise(new.summary)}"]
+    sentences += found.new_clients.caveats
+    sentences.append("Each client was tested by a model that was solved without it.")
+    metric = name_main_score(found)
+    sentences.append(
+        f"For the clients that it has learned from, its {name_metric(metric)} is {format_metric(metric, found.scores[metric])}."
+    )
+    verdict = known.model_copy(update={"summary": " ".join(sentences), "is_poor": known.is_poor or new.is_poor})
+    if new.warning is None or known.is_poor:
+        return verdict
+    warning = new.warning.replace("Warning: ", "Warning: for new clients, ", 1)
+    return verdict.model_copy(update={"warning": warning, "advice": known.advice or new.advice})
+
+
+def name_main_score(found: AnswerResults) -> str:
+    """Return the name of the score that stands for a model: its task's first metric, or else a usual one."""
+    return next(one for one in (name_first_metric(found), *STANDARD) if one in found.scores)
+
+
+def name_first_metric(found: AnswerResults) -> str:
+    """Return the name that the task's first metric would have among the `scores`."""
     name = SHORT_METRICS.get(found.metric, found.metric)
-    name = "accuracy" if name in ACCURACIES else name
+    return "accuracy" if name in ACCURACIES else name
+
+
+def _uncapitalise(sentence: str) -> str:
+    return sentence[0].lower() + sentence[1:]
+
+
+def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: str, *, is_private: bool) -> Verdict:
+    """Return the verdict on the results of one test."""
+    name = name_first_metric(found)
     value = metrics.get(found.metric, found.scores.get(name))
     examples = (
         counted(found.examples, "test example") + TESTED_BY[found.tested_by] + describe_test_clients(found.clients)
@@ -62,7 +96,7 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     judged = next((one for one in (name, *STANDARD) if one in found.baseline), None)
     if judged is None:
         unknown = PRIVATE if is_private else _explain_missing_counts(found)
-        return _judge_by_r2(metrics, f"{result}.", unknown, remedy).model_copy(update={"assessment": found})
+        return _judge_by_r2(metrics, f"{result}.", unknown, remedy)
     own, constant = (format_metric(judged, scores[judged]) for scores in (found.scores, found.baseline))
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
     if judged != name or value is None:
@@ -82,11 +116,10 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
         summary=f"{result}; {answer} gives {constant}{doubt}.{_describe_weakest(found)}",
         advice=_advise(found, judged, remedy) if faults else None,
         warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
-        assessment=found,
     )
 
 
-def _describe_interval(found: Assessment, metric: str) -> str:
+def _describe_interval(found: AnswerResults, metric: str) -> str:
     interval = found.intervals.get(metric) or found.intervals.get(found.metric if not found.scores else "")
     if interval is None:
         return ""
@@ -97,7 +130,7 @@ def _describe_interval(found: Assessment, metric: str) -> str:
     return f" ({low.removesuffix(' %')} to {high} with {confidence})"
 
 
-def _describe_weakest(found: Assessment) -> str:
+def _describe_weakest(found: AnswerResults) -> str:
     """Return a sentence about the class with the lowest recall, or the number with the largest relative error, after a space."""
     if len(found.numbers) > 1:
         name, errors = next(iter(found.numbers.items()))
@@ -109,7 +142,7 @@ def _describe_weakest(found: Assessment) -> str:
     return f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}.'
 
 
-def _explain_missing_counts(found: Assessment) -> str:
+def _explain_missing_counts(found: AnswerResults) -> str:
     if found.tested_by in ("cloud", "files"):
         return "The constant answer's score is unknown: it needs the answers of a trainer's `predict`."
     return (
@@ -118,7 +151,7 @@ def _explain_missing_counts(found: Assessment) -> str:
     )
 
 
-def _advise(found: Assessment, judged: str, remedy: str) -> str:
+def _advise(found: AnswerResults, judged: str, remedy: str) -> str:
     if found.untrained:
         return f"Add training examples of {listed(found.untrained)}, or check the spelling: longer training cannot replace them."
     if found.constant is not None and found.baseline.get("accuracy") == 1:

@@ -42,7 +42,8 @@ def describe_evaluation(
     metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
     if published is not None and metric in published.metrics and metric in metrics:
         before = published.metrics[metric]
-        remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}.")
+        whom = " for new clients" if published.is_from_folds else ""
+        remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}{whom}.")
         low, high = published.intervals.get(metric, (before, before))
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
             remarks, advice = [*remarks, CHANGED], None

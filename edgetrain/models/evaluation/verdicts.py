@@ -12,7 +12,7 @@ from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics
+from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
 from edgetrain.models.evaluation.detectors import judge_detector
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
@@ -84,9 +84,13 @@ def read_quality_of(manifest: Manifest) -> ModelResults | None:
     return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
 
 
-def read_published_result(manifest: Manifest) -> PublishedResult:
-    """Return what a later evaluation of a version is compared with."""
+def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> PublishedResult:
+    """Return what a later evaluation of a version is compared with. Unless its test set `is_imported`, it may be new clients'."""
     found = read_quality_of(manifest)
+    if isinstance(found, Assessment) and (new := found.new_clients) is not None and not is_imported:
+        name = name_first_metric(new)
+        if name in new.scores:
+            return PublishedResult(metrics={new.metric: new.scores[name]}, intervals=new.intervals, is_from_folds=True)
     intervals = found.intervals if isinstance(found, Assessment) else {}
     return PublishedResult(metrics=manifest.metrics, intervals=intervals, is_private=is_private(manifest))
 

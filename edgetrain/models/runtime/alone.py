@@ -64,6 +64,7 @@ def _learn_alone(
     is_late: Callable[[], bool],
 ) -> tuple[Tensors, int]:
     held, done = CachingLearner(program.spec), 0
+    held.learner.is_exact = False  # this model is only compared with a run's
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
         if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
             break

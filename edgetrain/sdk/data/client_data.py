@@ -14,6 +14,7 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
+from edgetrain.contracts.datasets import CLIENT_FOLDS
 from edgetrain.datasets.boxes.images import GENERATED
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared
@@ -267,6 +268,7 @@ def _store_dataset(
             **settings,
             "imported_with": __version__,
             **({IMPORT_OPTIONS: list(source.import_options)} if source.import_options else {}),
+            **({CLIENT_FOLDS: True} if source.has_client_folds else {}),
             **({TRACED: True} if source.has_traced_sides else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
         },

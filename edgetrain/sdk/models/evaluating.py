@@ -29,6 +29,7 @@ from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.options import MEASURING, DataOptions, detect_format
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
+from edgetrain.datasets.splits import TRAINED_ON
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.inputs.registry import list_formats
@@ -108,7 +109,8 @@ def evaluate_folder(
     spec = parse_record(read(keys.SPEC_FILE), keys.SPEC_FILE, TaskSpec)
     has_manifest = (folder / keys.MANIFEST_FILE).is_file()
     manifest = parse_record(read(keys.MANIFEST_FILE), keys.MANIFEST_FILE, Manifest) if has_manifest else None
-    version, published = (None, None) if manifest is None else (manifest.version, read_published_result(manifest))
+    version = None if manifest is None else manifest.version
+    published = None if manifest is None else read_published_result(manifest, is_imported=False)
     check, parts = None, list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
@@ -146,6 +148,7 @@ def evaluate_folder(
             metrics, quality, examples = _summarize(measured, labelled, y, clients)
     overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
+    notes = [note for note in notes if not note.startswith(TRAINED_ON)]  # nothing trains here
     found = describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes
     )

@@ -348,7 +348,8 @@ def _note_result(result: Result, spec: TaskSpec, index: DataIndex, reporter: Rep
     """Show the verdict, the data's caveats that it lacks, and whether more trees would help."""
     verdict, rounds = result.verdict, result.run.rounds
     note_verdict(reporter, verdict)
-    for caveat in index.caveats:
+    has_folds = verdict is not None and verdict.new_clients is not None
+    for caveat in index.caveats if has_folds else index.list_caveats(None):
         if verdict is None or caveat not in verdict.summary:
             reporter.note(caveat)
     if not spec.is_standalone or verdict is None or verdict.assessment is None:

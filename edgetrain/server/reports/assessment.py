@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.common.text.figures import NO_BREAK, format_percent
-from edgetrain.contracts.assessment import Assessment, WorstExample
+from edgetrain.contracts.assessment import AnswerResults, Assessment, PlottedAnswers, WorstExample
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.server.reports import numbers, seen_images
 from edgetrain.server.reports.charts import draw_answers
@@ -17,6 +17,18 @@ MAX_ROWS: Final = 250
 
 
 def assessment_tables(found: Assessment) -> list[Markup]:
+    """Build the tables and plots of a model's results. Those for new clients come first."""
+    if found.new_clients is None:
+        return _build_tables(found, found.plotted)
+    return [
+        element("h3", "New clients"),
+        *_build_tables(found.new_clients, {}),
+        element("h3", "Known clients"),
+        *_build_tables(found, found.plotted),
+    ]
+
+
+def _build_tables(found: AnswerResults, plotted: Mapping[str, PlottedAnswers]) -> list[Markup]:
     """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors, as far as they are known."""
     parts = (
         (found.classes, _tabulate_classes),
@@ -26,7 +38,7 @@ def assessment_tables(found: Assessment) -> list[Markup]:
     tables = [build(found) for rows, build in parts if rows]
     plots = [
         draw_answers(name, one.truths, one.answers, f"chart-answers-{number}")
-        for number, (name, one) in enumerate(found.plotted.items())
+        for number, (name, one) in enumerate(plotted.items())
     ]
     if len(plots) == 1:  # its narrow table fits next to it
         return [element("div", plots, tables, class_="charts")]
@@ -77,7 +89,7 @@ def _draw_example(example: WorstExample, file: bytes, client: str | None) -> Mar
     return element("figure", drawing, element("figcaption", caption))
 
 
-def _tabulate_classes(found: Assessment) -> Markup:
+def _tabulate_classes(found: AnswerResults) -> Markup:
     def share(value: float | None) -> str:
         return "-" if value is None else format_percent(value, space=NO_BREAK)
 
@@ -89,7 +101,7 @@ def _tabulate_classes(found: Assessment) -> Markup:
     return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
 
 
-def _tabulate_confusion(found: Assessment) -> Markup:
+def _tabulate_confusion(found: AnswerResults) -> Markup:
     names = [*dict.fromkeys([*found.confusion, *found.classes])]
 
     def cell(truth: str, answer: str) -> Markup | str:
@@ -103,7 +115,7 @@ def _tabulate_confusion(found: Assessment) -> Markup:
     )
 
 
-def _tabulate_errors(found: Assessment) -> Markup:
+def _tabulate_errors(found: AnswerResults) -> Markup:
     columns = [
         "number",
         "mean",

@@ -5,7 +5,9 @@ from typing import Final
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.figures import counted, format_metric
 from edgetrain.contracts import metric_of
+from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, Baseline, Baselines
+from edgetrain.models.evaluation.assessments import name_first_metric
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section
 from edgetrain.server.reports.work import command
@@ -55,6 +57,18 @@ def conclude(baselines: Baselines) -> str:
     if unclear:
         clauses.append(f"chance can explain the difference for {' and for '.join(unclear)}")
     return f"{'; '.join(clauses).capitalize()}." if clauses else "Nothing could be compared with this run."
+
+
+def compare_for_new_clients(baselines: Baselines, folds: AnswerResults | None) -> list[str]:
+    """Return a sentence on what federating is worth for new clients, if the run has the results of `folds`."""
+    if folds is None or baselines.alone.for_others is None:
+        return []
+    sentence = (
+        f"For new clients, a single client's model scores {format_metric(baselines.metric, baselines.alone.for_others)}"
+    )
+    if (federated := folds.scores.get(name_first_metric(folds))) is not None:
+        sentence += f", and a federated one {format_metric(baselines.metric, federated)}"
+    return [f"{sentence}."]
 
 
 def list_lines(baselines: Baselines) -> list[str]:

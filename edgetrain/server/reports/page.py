@@ -11,6 +11,7 @@ from edgetrain.contracts.metrics import heading_of, noise_words
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.federated.privacy.conditions import AS_DECLARED
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.server.history.facts import RunFacts
 from edgetrain.server.history.redaction import redact_run
 from edgetrain.server.reports import baselines, client_tests, importance, numbers, sections, seen_images, verdict, work
@@ -251,7 +252,12 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     last = facts.last
     metrics = {} if last is None else last.metrics
     rounds = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
-    shown = [
+    shown: list[tuple[str, str, str]] = []
+    if (judged := facts.verdict) is not None and (new := judged.new_clients) is not None:
+        score = name_main_score(new)
+        shown.append((heading_of(score, ()), numbers.metric(score, new.scores[score]), "for new clients"))
+        rounds = "for known clients"
+    shown += [
         (heading_of(name, facts.client_means), numbers.metric(name, metrics[name]), rounds)
         for name in numbers.metrics_in([metrics])
     ]

@@ -60,6 +60,7 @@ from edgetrain.server.rounds.budget import compute_running_cost
 from edgetrain.server.rounds.evaluate_version import evaluate_version
 from edgetrain.server.rounds.position import find_run_position
 from edgetrain.server.rounds.reported_metrics import record_reported_metrics
+from edgetrain.server.rounds.run_folds import add_new_clients
 from edgetrain.server.rounds.run_quality import read_published_weights, record_detector_quality
 from edgetrain.server.rounds.run_reference import record_reference
 from edgetrain.server.rounds.shared import (
@@ -103,6 +104,7 @@ def evaluate_model(
     Raises:
         ModelDiverged: a metric is NaN or infinite.
     """
+    began = time.monotonic()
     run = read_run_record(stores.runs, request.run_id)
     if run.input.is_evaluation:
         evaluate_version(stores, programs, run, request)
@@ -121,7 +123,7 @@ def evaluate_model(
     position_after = find_run_position(stores, run, row.model_copy(update={"rounds_done": request.round}), clock())
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
         _record_final_quality(
-            stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure
+            stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure, began
         )
     is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": is_hand_over_due})
@@ -153,6 +155,7 @@ def _record_final_quality(
     run: RunRecord,
     number: int,
     measure: MeasureClients | None,
+    began: float,
 ) -> None:
     """Write the reference and the quality report of the published model, that of round `number`, once and only if privacy allows it."""
     key = keys.round_quality(run.run_id, number)
@@ -184,6 +187,7 @@ def _record_final_quality(
                 program, read_published_weights(stores, last), after_round(x, number), y, last.metrics, clients, owners
             )
         assessment = add_caveats(assessment, list_caveats(stores, run))
+        assessment = add_new_clients(stores, sessions, program, run, last, assessment, began)
     elif assessment is not None and run.is_protected:
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
     if assessment is not None:

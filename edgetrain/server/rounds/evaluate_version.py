@@ -17,7 +17,7 @@ from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.evaluation.evaluations import describe_run_evaluation, find_quality
-from edgetrain.models.evaluation.verdicts import is_private
+from edgetrain.models.evaluation.verdicts import is_private, read_published_result
 from edgetrain.models.evaluation.worsening import judge_worsening
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.models.runtime.metrics.evaluation import detections_in
@@ -56,7 +56,8 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
     points, facts = devices.monitoring.list_evaluations(run.task, manifest.version), metric_of(metric)
     if all(one.run_id != run.run_id for one in points):
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
-        expected = manifest.metrics.get(metric, next(earlier, None))
+        published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
+        expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
         is_alarming, summary = judge_worsening(
             evaluation, metric, expected, manifest.lineage.get(METRICS_DEVIATION) or 0
         )

@@ -113,6 +113,9 @@ def _build_run_record(
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
+    base_result = None
+    if run_input.is_evaluation and checked.base:
+        base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
     return RunRecord(
         run_id=run_id,
         task=run_input.task,
@@ -147,7 +150,7 @@ def _build_run_record(
         site_needs=checked.site_needs,
         masks_note=checked.masks_note,
         devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
-        base_result=read_published_result(checked.base) if run_input.is_evaluation and checked.base else None,
+        base_result=base_result,
         divides_test_set=run_input.keep == "best" and index.validation is None,
     )
 

@@ -61,6 +61,9 @@ def test_a_command_fits_on_a_screen_and_its_next_commands_work(edgetrain_):
     predict = second.stderr.split("`")[-2].replace("NEW_DATA", "soil.csv")
     assert len(edgetrain_(*shlex.split(predict)[1:]).stdout.splitlines()) == 601
     assert edgetrain.evaluate("soil-model", "soil.csv").metrics["accuracy"] > 0.85
+    Path("soil.csv").rename("test.csv")
+    measured = edgetrain_("evaluate", "soil-model", "--data", "test.csv").stderr
+    assert ("Its accuracy" in measured, "Used for training" in measured) == (True, False)
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ import edgetrain
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.models.runtime.metrics import evaluation
 from edgetrain.models.runtime.metrics.tallies import tally_answers, tally_size
-from edgetrain.sdk.simulation.baselines import rows
+from edgetrain.sdk.simulation.baselines import measuring, rows
 from edgetrain.sdk.simulation.baselines.differences import compare_tallies, count_gains
 
 MEAN = """import numpy as np
@@ -109,7 +109,6 @@ def test_a_failure_and_an_interrupt_keep_the_run_and_the_finished_rows(simulate,
     [
         ({"data": {"a": DATA["a"]}}, "only one client"),
         ({"test": DATA["a"]}, "belong to no client"),
-        ({"test_clients": ["b"]}, "with test clients"),
     ],
 )
 def test_a_row_without_a_figure_says_why(simulate, options, reason):
@@ -117,6 +116,29 @@ def test_a_row_without_a_figure_says_why(simulate, options, reason):
     assert reason in found.alone.reason
     assert reason in found.new_client.reason
     assert bool(found.pooled.metrics) == (found.clients > 1)
+
+
+@pytest.mark.slow
+def test_with_test_clients_each_clients_own_model_is_measured_on_them(simulate):
+    found = simulate(test_clients=["b"]).baselines
+    errors = [np.abs(DATA["b"][1] - DATA[name][1].mean()).mean() for name in "ac"]
+    assert found.alone.metrics[MAE] == pytest.approx(np.mean(errors), abs=1e-4)
+    assert (found.alone.examples, found.alone.gaining, found.alone.losing) == (200, 1, 1)
+    assert "with test clients" in found.new_client.reason
+    assert found.pooled.metrics
+
+
+@pytest.mark.slow
+def test_the_test_set_does_not_choose_the_pooled_model(simulate, monkeypatch):
+    """The other recipe always answers 9, which suits only the test set."""
+    other = rows.Recipe(None, ClientSettings(epochs=7), 1)
+    nine = {"body.unused": np.float32([0]), "head.mean": np.float32([9])}
+    train = rows.SideRuns.train
+    monkeypatch.setattr(rows.SideRuns, "train", lambda *given: nine if given[1] is other else train(*given))
+    monkeypatch.setattr(rows, "list_pooled", lambda *_: [other])
+    monkeypatch.setattr(measuring.FinishedRun, "is_pooled", True)
+    pooled = simulate(test=(np.zeros((40, 1)), np.full((40, 1), 9.0))).baselines.pooled
+    assert pooled.metrics[MAE] == pooled.federated[MAE] > 7
 
 
 @pytest.mark.slow

@@ -157,3 +157,12 @@ def test_false_sums_give_a_finite_model(kind):
         total = rng.integers(-(2**61), 2**63, learner.sums) >> rng.integers(64, size=learner.sums)
         total *= rng.random(learner.sums) < rng.random()
         assert all(np.isfinite(one).all() for one in learner.compute_next_model({}, total, Step(1, 0)).values())
+
+
+@pytest.mark.parametrize(("examples", "scale"), [(12, 1), (200, 1), (12, 0)])
+def test_the_faster_solution_for_measured_models_differs_only_by_rounding(examples, scale):
+    rng = np.random.default_rng(5)
+    x = scale * rng.normal(size=(examples, 20))
+    y = x[:, :2] + rng.normal(size=(examples, 2)) * [0.1, 2]
+    exact, fast = (solve(make_spec(20, 2, "regression"), x, y, is_exact=one) for one in (True, False))
+    np.testing.assert_allclose(np.vstack(fast), np.vstack(exact), atol=1e-6)

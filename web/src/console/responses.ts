@@ -118,6 +118,25 @@ export const PlottedAnswers = record({
 });
 export type PlottedAnswers = Read<typeof PlottedAnswers>;
 
+export const AnswerResults = record({
+  metric: anyText,
+  examples: number,
+  tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
+  scores: mapOf(number),
+  baseline: mapOf(number),
+  constant: optional(anyText),
+  intervals: mapOf(listOf(number)),
+  classes: mapOf(ClassCounts),
+  never_given: orElse(listOf(anyText), []),
+  confusion: mapOf(mapOf(number)),
+  numbers: mapOf(NumberErrors),
+  worst: orElse(listOf(WorstExample), []),
+  caveats: orElse(listOf(anyText), []),
+  clients: optional(number),
+  untrained: orElse(listOf(anyText), []),
+});
+export type AnswerResults = Read<typeof AnswerResults>;
+
 export const Assessment = record({
   metric: anyText,
   examples: number,
@@ -137,6 +156,7 @@ export const Assessment = record({
   image_model: optional(anyText),
   by_client: optional(ClientResults),
   plotted: orElse(mapOf(PlottedAnswers), {}),
+  new_clients: optional(AnswerResults),
 });
 export type Assessment = Read<typeof Assessment>;
 

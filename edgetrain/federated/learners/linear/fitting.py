@@ -7,6 +7,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Float64
 from edgetrain.federated.learners.linear.algebra import RidgeSystem, multiply
+from edgetrain.federated.learners.linear.spectral import SpectralSystem
 from edgetrain.federated.learners.trees.arithmetic import compute_log
 
 #: The penalties that are tried, for features with a variance of 1.
@@ -42,8 +43,14 @@ class Ridge:
         return Ridge(self.kernel[:, [at]] * signs[1], *moments, self.leverage[[at]], self.error, self.examples)
 
 
-def fit_ridge(covariance: Float64, cross: Float64, variances: Float64, examples: float, *, is_joint: bool) -> Ridge:
-    """Return the best regression on features that all vary, of targets with these `variances`. If `is_joint`, they share a penalty."""
+def fit_ridge(
+    covariance: Float64, cross: Float64, variances: Float64, examples: float, *, is_joint: bool, is_exact: bool = True
+) -> Ridge:
+    """Return the best regression on features that all vary, of targets with these `variances`. If `is_joint`, they share a penalty.
+
+    If it `is_exact`, it has the same bits on every processor.
+    """
+    make_system = RidgeSystem if is_exact else SpectralSystem
     own, fits = covariance.diagonal(), []
     # The second scaling does not inflate features that hardly ever vary, such as the pixels of a margin.
     floors = [0.0, float(own.mean())] if 1 < len(own) <= MAX_SCALED_TWICE else [0.0]
@@ -51,7 +58,7 @@ def fit_ridge(covariance: Float64, cross: Float64, variances: Float64, examples:
     penalties = PENALTIES[np.searchsorted(PENALTIES, MIN_PENALTY * ratio * min(ratio, 1)) :]
     for floor in floors:
         scale = np.sqrt(own + floor)[:, None]
-        system = RidgeSystem(covariance / scale / scale.T, cross / scale)
+        system = make_system(covariance / scale / scale.T, cross / scale)
         freedom, explained = system.measure_fits(penalties)
         leverages = np.clip(freedom / max(examples - 1, 1), 0, 0.999)
         errors = np.maximum(variances - explained, 0) / np.square(1 - leverages)

@@ -118,7 +118,9 @@ class LinearLearner(Learner):
         used = np.flatnonzero(covariance.diagonal() > rounding)
         covariance, variances = covariance[np.ix_(used, used)], squares - means * means
         independent, is_series = max(1.0, examples / (self._settings.repeats or 1)), bool(self._settings.is_series)
-        ridge = fit_ridge(covariance, cross[used], variances, independent, is_joint=kind == "classification")
+        ridge = fit_ridge(
+            covariance, cross[used], variances, independent, is_joint=kind == "classification", is_exact=self.is_exact
+        )
         solved, bias = ridge.kernel, means
         if kind == "classification":
             priors = np.ones(len(means)) if self._spec.class_weight == "balanced" else means * self._class_weights

@@ -44,7 +44,8 @@ def list_advice(
         yield _approach_pooled(found, run, spec, given, can_regenerate=can_regenerate)
     elif found.pooled.outcome == "better" and "clients_per_round" in given:
         yield "With all clients in each round, the model is that of pooled data:", {"clients_per_round": None}
-    if found.alone.outcome == "better" and spec.learner is None:
+    is_on_own_tests = bool(found.alone.clients)  # test clients get no personal model
+    if found.alone.outcome == "better" and is_on_own_tests and spec.learner is None:
         text = "Clients do better alone, so try a personal model for each:"
         layers = [
             *dict.fromkeys(tensor.name.rpartition("/" if "/" in tensor.name else ".")[0] for tensor in spec.learned)

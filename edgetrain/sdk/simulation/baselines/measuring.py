@@ -7,6 +7,7 @@ from typing import Any, Final
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
+from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, Advice, Baseline, Baselines
 from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.rows import TableSource
@@ -21,7 +22,7 @@ from edgetrain.sdk.simulation.baselines.training import SideRuns
 from edgetrain.sdk.simulation.clients import PROGRAMS
 from edgetrain.sdk.simulation.joined_sums import has_all_clients
 from edgetrain.server.history.facts import RunFacts
-from edgetrain.server.reports.baselines import conclude
+from edgetrain.server.reports.baselines import compare_for_new_clients, conclude
 from edgetrain.server.rounds.shared import RoundStores
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.validation.run import check_run
@@ -67,6 +68,12 @@ class FinishedRun:
         given = {name for name, value in self.options.items() if value is not None}
         is_local = self.facts.spec.class_weight == "balanced"  # each client counts its own classes
         return record.client.full_batch and given <= {"seed", "rounds", "run_id"} and not is_local
+
+    @property
+    def folds(self) -> AnswerResults | None:
+        """Return its verdict's results for new clients, if it has any."""
+        verdict = self.facts.verdict
+        return None if verdict is None else verdict.new_clients
 
     @property
     def is_cheap(self) -> bool:
@@ -121,6 +128,7 @@ def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
                 has_owners=run.has_owners,
                 is_pooled=run.is_pooled,
                 is_thorough=run.is_asked,
+                has_folds=run.folds is not None,
             )
             is_personal = rows.is_personal
             steps = rows.measure_federated, rows.measure_pooled, rows.measure_alone, rows.measure_new_client
@@ -140,9 +148,8 @@ def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
         }
     )
     advice = () if record.is_protected else (*for_trees, *_advise(run, table))
-    return table.model_copy(
-        update={"conclusion": conclude(table), "advice": advice, "caveats": tuple(_list_caveats(run))}
-    )
+    conclusion = " ".join([conclude(table), *compare_for_new_clients(table, run.folds)])
+    return table.model_copy(update={"conclusion": conclusion, "advice": advice, "caveats": tuple(_list_caveats(run))})
 
 
 def _try_trees(run: FinishedRun, rows: Rows, reporter: Reporter) -> Iterator[Advice]:

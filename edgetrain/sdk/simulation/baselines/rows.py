@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cached_property
 from math import ceil, inf
 from typing import Final
 
@@ -20,7 +20,7 @@ from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.sampling import select_uniform_sample
 from edgetrain.models.runtime.alone import train_alone
 from edgetrain.models.runtime.learners import StandaloneProgram
-from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_on, tally_of
+from edgetrain.models.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
 from edgetrain.models.runtime.own_data import after_round
 from edgetrain.models.runtime.programs import Program
 from edgetrain.sdk.runs.personal_models import PersonalModels
@@ -60,6 +60,7 @@ class Rows:
     """The baselines of a run whose published `weights` are those after `rounds` rounds. Without `has_owners`, clients are artificial.
 
     If the run `is_pooled`, the division of the examples among clients does not matter. With `is_thorough`, more networks train alone.
+    If it `has_folds`, its verdict has the result for new clients.
     """
 
     def __init__(
@@ -72,13 +73,16 @@ class Rows:
         has_owners: bool,
         is_pooled: bool,
         is_thorough: bool,
+        has_folds: bool,
     ) -> None:
+        self._has_folds = has_folds
         self._is_pooled = is_pooled
         self._is_thorough = is_thorough
         self._side, self._weights, self._own, self._rounds, self._has_owners = side, weights, own, rounds, has_owners
         self._run, self._spec, self._index = side.run, side.spec, side.index
         self._members = {member.client: member for member in side.index.clients}
         self._tests = [test for test in side.index.client_tests if test.client in self._members]
+        self._test_part = TEST_HALF if side.run.divides_test_set else slice(None)
         self.is_personal = side.run.client.is_personal and bool(self._tests)
         self._is_by_client = self.is_personal or (side.spec.reads_own_data and not has_public_test(side.index))
 
@@ -87,9 +91,13 @@ class Rows:
         return self._federation_row
 
     @cached_property
+    def _test_set(self) -> Examples:
+        return self._side.read_test()
+
+    @cached_property
     def _federation_row(self) -> Baseline:
         if not self._is_by_client:
-            x, y = self._side.read_test()
+            x, y = self._test_set
             metrics, examples = counted_metrics(self._side.program, self._weights, after_round(x, self._rounds), y)
             if not self._spec.reads_own_data:  # undefined classes count as they do in the run's figure
                 metrics = metrics_on(self._side.program, self._weights, x, y)
@@ -111,15 +119,16 @@ class Rows:
             if self._is_pooled:
                 model = self._challenge_run(examples)
             else:
-                model = self._side.train(self._choose_pooled(examples), "pooled", examples)
+                recipes = list_pooled(self._run, self._spec, self._rounds, len(examples[0]))
+                model = self._side.train(self._choose_recipe(recipes, examples), "pooled", examples)
         if self._is_by_client:
             return self._compare_on_clients(model)
         row = self._compare_on_test_set(self._side.program, model)
         return row.model_copy(update={"outcome": "similar"}) if model is self._weights else row
 
     def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
-        test = self._side.read_test()
-        owners = self._index.test_row_clients[TEST_HALF if self._run.divides_test_set else slice(None)]
+        test = self._test_set
+        owners = self._index.test_row_clients[self._test_part]
         groups = np.unique(owners, return_inverse=True)[1] if owners else np.arange(len(test[0]))
         row = compare_tallies(self._spec, self._tally(program, model, self._weights, test, groups % GROUPS))
         # Tallies only approximate AUC and average precision, and have no room for some metrics.
@@ -144,18 +153,50 @@ class Rows:
         return self._compare_on_test_set(program, model)
 
     def measure_alone(self) -> Baseline:
-        """Train a model for each client of a sample, and measure it on that client's test examples."""
+        """Train a model for each client of a sample, and measure it on that client's test examples, or on the test clients."""
+        if self._index.test_row_clients and len(self._members) > 1:
+            return self._measure_alone_on_test_clients()
         if (reason := self._explain_missing_tests()) is not None:
             return Baseline(reason=reason)
         recipe, found = choose_alone(self._run, self._spec, self._rounds), {}
         tests = self._sample(self._tests, self._count_clients_alone())
+        for_others: list[Tally] = []
         for test in tests:
             model = self._side.train(recipe, test.client, self._side.read(self._members[test.client]))
+            if self._has_folds:
+                for_others += self._tally_others(model, test.client)
             # The clients of a sample stand for the others, so each is one group.
             found[test.client] = self._tally_client(
                 model, test, ceil(GROUPS / len(tests)) if len(tests) == len(self._tests) else 1
             )
-        return self._compare(found).model_copy(update=count_gains(self._spec, [*found.values()]))
+        row = self._compare(found).model_copy(update=count_gains(self._spec, [*found.values()]))
+        if not for_others:
+            return row
+        metrics = metrics_of(self._spec, np.sum(for_others, axis=0))
+        return row.model_copy(update={"for_others": metrics.get(main_metric(self._spec.metrics))})
+
+    def _tally_others(self, model: Tensors, client: str) -> list[Tally]:
+        """Measure a client's own model on the other clients' rows of the test set, if there are any."""
+        is_other = np.array(self._index.test_row_owners[self._test_part]) != client
+        if not is_other.any():
+            return []
+        return [tally_of(self._side.program, model, *select_rows(self._test_set, is_other))]
+
+    def _measure_alone_on_test_clients(self) -> Baseline:
+        """Measure each client's own model on the whole test set. The margin is that over these models."""
+        recipe = choose_alone(self._run, self._spec, self._rounds)
+        test = self._test_set
+        of_run = tally_of(self._side.program, self._weights, *test)
+        pairs: list[Pair] = []
+        for member in self._sample(self._index.clients, MAX_ALONE):
+            model = self._side.train(recipe, member.client, self._side.read(member))
+            pairs.append((tally_of(self._side.program, self._adapt(model, test), *test), of_run))
+        row = compare_tallies(self._spec, pairs)
+        if row.reason is not None:
+            return row
+        if len(test[0]) < MIN_EXAMPLES:
+            row = row.model_copy(update={"margin": None, "outcome": "unclear"})
+        return row.model_copy(update={"examples": len(test[0]), **count_gains(self._spec, [[one] for one in pairs])})
 
     def _count_clients_alone(self) -> int:
         """Return the size of the sample. Small clients are cheap, and more of them are needed for a conclusion."""
@@ -167,6 +208,8 @@ class Rows:
 
     def measure_new_client(self) -> Baseline:
         """Repeat the run without some clients, and measure its global model on their test examples."""
+        if self._has_folds:
+            return Baseline(reason="the verdict already has the result for new clients")
         if self._index.test_row_clients:
             return Baseline(reason="with test clients, the rows above are already those of new clients")
         if (reason := self._explain_missing_tests() or self._explain_no_folds()) is not None:
@@ -196,8 +239,6 @@ class Rows:
     def _explain_missing_tests(self) -> str | None:
         if len(self._members) == 1:
             return ONE_CLIENT
-        if self._index.test_row_clients:
-            return "with test clients, the clients that train have no test examples"
         return None if self._tests else "the test examples belong to no client"
 
     def _explain_no_folds(self) -> str | None:
@@ -208,12 +249,12 @@ class Rows:
         return None if self._run.input.cohorts is None else "`cohorts` names the clients of each round"
 
     def _challenge_run(self, examples: Examples) -> Tensors:
-        """Return the better of two pooled networks on the test set: the run's own, and one that is trained in epochs."""
+        """Return the run's own network, unless the longest training in epochs does better on validation examples."""
         recipe = list_pooled(self._run, self._spec, self._rounds, len(examples[0]))[-1]
-        if recipe.client == self._run.client:
+        own = Recipe(self._run.input, self._run.client, self._rounds)
+        if recipe.client == own.client or self._choose_recipe([own, recipe], examples) is own:
             return self._weights
-        other = self._side.train(recipe, "pooled", examples)
-        return min(self._weights, other, key=partial(self._rank, self._side.read_test()))
+        return self._side.train(recipe, "pooled", examples)
 
     def _rank(self, examples: Examples, model: Tensors) -> tuple[float, float]:
         """Return a key that is smallest for the best model on these examples."""
@@ -222,9 +263,9 @@ class Rows:
         metrics = metrics_on(self._side.program, model, *examples)
         return sign * metrics.get(name, sign * inf), metrics["loss"]
 
-    def _choose_pooled(self, examples: Examples) -> Recipe:
+    def _choose_recipe(self, recipes: Sequence[Recipe], examples: Examples) -> Recipe:
         """Return the recipe that does best on training examples which it has not seen."""
-        recipes, held = list_pooled(self._run, self._spec, self._rounds, len(examples[0])), self._mark_validation()
+        held = self._mark_validation()
         if len(recipes) == 1 or held.all() or not held.any():
             return recipes[-1]
         kept, validation = select_rows(examples, ~held), select_rows(examples, held)

@@ -4,7 +4,7 @@ import { make } from "../../page/elements";
 import { answersChart } from "../chart";
 import { keepNumbersWhole, measured, plain } from "../numbers";
 import { code, hint, tick, withBar } from "../parts";
-import type { Assessment, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
+import type { AnswerResults, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
 import { type Column, FIRST_ROWS, scrolling, Table, tableOfFirst } from "../table";
 
 export const VERDICT_TITLE = "How good it is";
@@ -22,11 +22,13 @@ export function verdictParts(verdict: Verdict): readonly HTMLElement[] {
   }
   const warnings = warning === null ? [] : [paragraph(warning, "warning")];
   const plots = [...assessment.plotted].map(([name, answers]) => answersChart(name, answers));
-  const [tables, ranking] = [tabulate(assessment), rankClients(assessment.by_client)];
+  const tables = tabulate(assessment, assessment.new_clients === null ? "" : " (known clients)");
+  const ranking = rankClients(assessment.by_client);
   const beside = ranking.length > 0 && make("div", { className: "ranking" }, ...ranking);
   const results =
     plots.length === 0 ? [...tables, ...ranking] : [make("div", { className: "charts" }, ...plots, beside), ...tables];
-  return [paragraph(summary), ...warnings, ...sentences, ...results];
+  const ofNew = assessment.new_clients === null ? [] : tabulate(assessment.new_clients, " (new clients)");
+  return [paragraph(summary), ...warnings, ...sentences, ...ofNew, ...results];
 }
 
 /** Below this, a client's result is uncertain. */
@@ -94,27 +96,28 @@ export function paragraph(sentence: string, look = ""): HTMLElement {
   return make("p", { className: look }, ...parts);
 }
 
-function tabulate({ classes, confusion, numbers }: Assessment): readonly HTMLElement[] {
+/** Create the tables of one test, whose titles get this `ending`. */
+function tabulate({ classes, confusion, numbers }: AnswerResults, ending: string): readonly HTMLElement[] {
   const share = (part: number, whole: number) => (whole === 0 ? "-" : measured(part / whole, true));
   const recall = ({ right, examples }: { right: number; examples: number }) => (examples === 0 ? 2 : right / examples);
   const weakestFirst = [...classes].sort(([, one], [, other]) => recall(one) - recall(other));
   const names = [...new Set([...confusion.keys(), ...classes.keys()])];
   const orNull = (value: number | null) => (value === null ? null : plain(value));
   return [
-    ...titledTable("Results by class", "Class", weakestFirst, [
+    ...titledTable(`Results by class${ending}`, "Class", weakestFirst, [
       ["Examples", ({ examples }) => plain(examples)],
       ["Recall", ({ right, examples }) => share(right, examples)],
       ["Precision", ({ right, answers }) => share(right, answers)],
       ["Answers", ({ answers }) => plain(answers)],
     ]),
     ...titledTable(
-      "Confusion matrix: the answers for each correct class",
+      `Confusion matrix${ending}: the answers for each correct class`,
       "Correct",
       [...confusion],
       names.map((name) => [name, (answers, truth) => countCell(answers.get(name) ?? 0, name === truth)]),
     ),
     ...titledTable(
-      "Errors of each number",
+      `Errors of each number${ending}`,
       "Number",
       [...numbers],
       [

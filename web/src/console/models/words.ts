@@ -87,18 +87,27 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
   return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? ["rolled out"] : [])];
 }
 
-/** Return the name and value of each metric, the main one first. */
+/** Return the name and value of each metric, the main one first. Its value for new clients comes before it. */
 export function metricsOf({
   metrics,
   shown,
   client_means: means,
+  verdict,
 }: Version): readonly (readonly [name: string, value: string])[] {
   const all = [...metrics].sort(([one], [other]) => Number(other === shown?.name) - Number(one === shown?.name));
-  return all.map(([name, value]) =>
+  const describe = (name: string, value: number, ending: string): readonly [string, string] =>
     name === shown?.name
-      ? [shown.title.toLowerCase(), measured(value, shown.is_share)]
-      : [headingOf(name, means.includes(name)), plain(value)],
-  );
+      ? [shown.title.toLowerCase() + ending, measured(value, shown.is_share)]
+      : [headingOf(name, means.includes(name)) + ending, plain(value)];
+  const ofNew = verdict?.assessment?.new_clients?.scores;
+  if (ofNew === undefined) {
+    return all.map(([name, value]) => describe(name, value, ""));
+  }
+  const main = [...ofNew].filter(([name]) => name === shown?.name);
+  return [
+    ...main.map(([name, value]) => describe(name, value, " for new clients")),
+    ...all.map(([name, value]) => describe(name, value, " for known clients")),
+  ];
 }
 
 /** The beginning of a pretrained version's `source` -> its model. */

@@ -1,0 +1,85 @@
+"""Measure a solved last layer on new clients: each fold of clients tests the layer that the others' sums give (ADR 62)."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Int64
+from edgetrain.common.text.names import listed
+from edgetrain.contracts.assessment import AnswerResults
+from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts.results import add_caveats
+from edgetrain.contracts.single_examples import drop_examples
+from edgetrain.federated.learners.base import Model, Step
+from edgetrain.models.runtime.learners import load_learner, sum_examples
+from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.training_program import TrainingProgram
+
+FOLDS: Final = 5
+#: A solved layer depends on neither the round nor the seed.
+STEP: Final = Step(round=1, seed=0)
+
+
+class FoldClient(NamedTuple):
+    """A client's features and labels: those that it trains on, and those on which it is tested when it is left out."""
+
+    x: Array
+    y: Mapping[str, Array]
+    test_x: Array
+    test_labels: Array
+
+
+def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> AnswerResults | None:
+    """Return the results of all folds together, or None if fewer than two clients can be tested.
+
+    `head` takes features. A fold is not tested on a class that all other folds lack, because the run's `model` has learned it.
+    """
+    spec = head.spec
+    has_classes = spec.kind == "classification"
+    classes = [set(one.y[spec.y[0].name].tolist() if has_classes else ()) for one in clients]
+    every_class = set[int]().union(*classes)
+    folds = deal_clients(classes)
+    sums = [_add_sums(head, model, [clients[at] for at in fold]) for fold in folds]
+    total = np.sum(sums, axis=0)
+    learner = load_learner(spec)
+    learner.is_exact = False
+    labels: list[Array] = []
+    answers: list[Array] = []
+    owners: list[int] = []
+    for fold, own_sums in zip(folds, sums, strict=True):
+        layer = learner.compute_next_model(model, total - own_sums, STEP)
+        learned = {label for at, own in enumerate(classes) if at not in fold for label in own}
+        unlearned = sorted(every_class - learned)
+        for at in fold:
+            client = clients[at]
+            rows = np.arange(len(client.test_x))
+            if unlearned:
+                rows = rows[~np.isin(client.test_labels, unlearned)]
+            labels.append(client.test_labels[rows])
+            answers.append(head.infer(layer, client.test_x)[rows])
+            owners += [at] * len(rows)
+    if len({*owners}) <= 1:
+        return None
+    found = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
+    found = drop_examples(found.model_copy(update={"metric": main_metric(spec.metrics)}))
+    if untested := {spec.labels[label] for label in every_class} - found.list_tested_classes():
+        found = add_caveats(found, [f"This leaves out {listed(sorted(untested))}, which too few clients have."])
+    return AnswerResults(**found.model_dump(include={*AnswerResults.model_fields}))
+
+
+def deal_clients(classes: Sequence[set[int]]) -> list[list[int]]:
+    """Divide the numbers of clients with these classes into folds, so that those with a rare class are in different ones."""
+    holders = Counter(label for own in classes for label in own)
+    rarest_first = [sorted((holders[label], label) for label in own if holders[label] > 1) for own in classes]
+    order = sorted(range(len(classes)), key=rarest_first.__getitem__)
+    return [order[first::FOLDS] for first in range(min(FOLDS, len(order)))]
+
+
+def _add_sums(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> Int64:
+    x = np.concatenate([one.x for one in clients])
+    y = {name: np.concatenate([one.y[name] for one in clients]) for name in clients[0].y}
+    found = sum_examples(head, model, x, y, STEP)
+    assert found is not None, "there is no deadline"  # noqa: S101
+    return found.sums
