@@ -38,7 +38,7 @@ CASES = {
     "tables-trees": Case(real_data.write_digit_table, "--task new --csv data --model trees", 0.94),  # 0.960
     "arrays": Case(real_data.write_digit_arrays, "--task digits --npz data", 0.96),  # 0.979
     "images": Case(real_data.write_photographs, "--task new --images data", 0.93),  # 0.970
-    "logs": Case(real_data.write_exercises, "--task new --csv data --window 2.56s", 0.81),  # 0.837
+    "logs": Case(real_data.write_exercises, "--task new --csv data --window 2.56s", 0.81),  # 0.859
     "audio": Case(real_data.write_drums, "--task new --audio data", 0.78),  # 0.857
     "tables-private-number": Case(
         real_data.write_readings, f"{PRIVATE} {bound('label', 4)} --categories exercise={EXERCISES}", 0.33

@@ -65,8 +65,7 @@ class RecordingSource(ClientSource):
         if isinstance(self._task.learner, Linear) and not hold_out.is_apart and _suit_folds(classes, earlier):
             self.has_client_folds = True
             self.test_reason = (
-                "All clients train, and folds of them give the verdict for new clients. "
-                f"A private run needs {option('test_clients', '0.2')} for that"
+                "All clients train, and a run tests each by a model without it, for a verdict on new clients"
             )
         elif len(classes) >= MIN_TO_HOLD_OUT:
             self._hold_out_drawn(hold_out, classes, earlier)
