@@ -22,6 +22,7 @@ from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.metrics import balanced_accuracy_score
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
+from sklearn.svm import LinearSVC
 
 import edgetrain
 from edgetrain.common.options import flag
@@ -115,6 +116,7 @@ WITH_TEXT: Final = {
         "sentiment",
         {"client_column": "airline", "label_column": "sentiment", "text_column": "text"},
     ),
+    "banking": PublicTable("banking/train.csv", "category", {"clients": CLIENTS, "text_column": "text"}),
 }
 
 
@@ -164,6 +166,9 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
     trees = (HistGradientBoostingRegressor if y.dtype.kind == "f" else HistGradientBoostingClassifier)(
         random_state=seed
     )
+    if "text_column" in table.options:
+        linear = LinearSVC(random_state=seed)
+        trees.set_params(early_stopping=True)  # each round grows a tree for each class
     x = x.rename(columns=str)
 
     def score(estimator: Any) -> float:

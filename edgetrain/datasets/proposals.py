@@ -3,7 +3,7 @@
 import json
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import limits
@@ -30,6 +30,11 @@ class Network:
     batch: int
     learning_rate: float
     momentum: float | None = None
+    #: With so large an epsilon, Adam treats small gradients as SGD does, and clients with different data drift apart less.
+    epsilon: float = 0.03
+    #: Factors of the usual weight decay, for local training and for `fedsgd`.
+    decay: float = 1.0
+    fedsgd_decay: float = 1.0
 
 
 #: By growing number of rows (benchmarks/README.md#public-tables).
@@ -38,12 +43,13 @@ NETWORKS: Final = (
     Network(4_000, (64, 64), steps=120, batch=32, learning_rate=0.05, momentum=0.7),
     Network(15_000, (128, 128), steps=120, batch=32, learning_rate=0.05, momentum=0.7),
 )
-#: For tables with free text (ADR 78). Rare words need less weight decay: these shares of that for local training and for `fedsgd`.
+#: For tables with free text (ADR 78). Rare words need less weight decay.
 TEXT_NETWORKS: Final = (
-    Network(0, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.5),
-    Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7),
+    Network(0, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.5, decay=0.2, fedsgd_decay=2 / 3),
+    Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7, decay=0.2, fedsgd_decay=2 / 3),
 )
-TEXT_DECAY, TEXT_FEDSGD_DECAY = 0.2, 2 / 3
+#: For free text with many classes: the fewest classes -> the hidden units.
+TEXT_WIDTHS: Final = {6: 64, 32: 128}
 #: A client's steps in a round are at least about its network's, and at most about MAX_STEPS, within the limits of epochs and batches.
 #: The weight decay is DECAY divided by the root of the number of rows.
 MAX_STEPS: Final = 200
@@ -53,8 +59,6 @@ LARGEST_BATCH: Final = 256
 DECAY: Final = 0.5
 #: Replaces DECAY if classes are rare, with the effective number of weighted rows (benchmarks/README.md#public-tables).
 RARE_DECAY: Final = 1.5
-#: With so large an epsilon, Adam treats small gradients as SGD does, and clients with different data drift apart less.
-EPSILON: Final = 0.03
 ROUNDS: Final = 30
 #: With `fedsgd` (ADR 71), the weight decay is FEDSGD_DECAY divided by the effective number of rows.
 FEDSGD_DECAY: Final = 6
@@ -190,11 +194,18 @@ def model():
 
 
 def _choose_network(survey: TableSurvey, *, knows_rows: bool) -> Network:
-    """Return the largest network for which the tables have enough rows, or the smallest if their number must stay secret."""
+    """Return the largest network for which the tables have enough rows and classes, or the smallest for private runs."""
     networks = TEXT_NETWORKS if survey.columns.text_inputs else NETWORKS
-    if not knows_rows:
-        return networks[0]
-    return [network for network in networks if network.rows <= survey.rows][-1]
+    network = networks[0]
+    if knows_rows:
+        network = [network for network in networks if network.rows <= survey.rows][-1]
+    widths = [width for fewest, width in TEXT_WIDTHS.items() if fewest <= len(survey.classes)]
+    if not (survey.columns.text_inputs and widths):
+        return network
+    if knows_rows:
+        network = replace(network, widths=(max(widths),), decay=2.0)
+    # Among many classes, a word's gradient is small, and the usual epsilon would stifle it.
+    return replace(network, learning_rate=0.02, epsilon=1e-4, fedsgd_decay=0.1)
 
 
 def format_known_columns(names: Sequence[str]) -> str:
@@ -345,9 +356,9 @@ def _format_run_defaults(survey: TableSurvey, network: Network, *, has_fedsgd: b
     usual = _list_local_defaults(network)
     if not has_fedsgd:
         return f"run_defaults = RunDefaults({', '.join(usual)})\n"
-    factor, rounds = 1.0, FedSgd().rounds
+    factor, rounds = network.fedsgd_decay, FedSgd().rounds
     if survey.columns.text_inputs:
-        factor, rounds = TEXT_FEDSGD_DECAY, rounds // 2
+        rounds //= 2
     elif survey.rows < FEW_ROWS:
         factor, rounds = 2.0, rounds // 2
     decay = float(f"{min(factor * FEDSGD_DECAY / _count_effective_rows(survey), MAX_FEDSGD_DECAY):.2g}")
@@ -373,24 +384,24 @@ def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows
     epochs = min(max(1, round(network.steps / math.ceil(client_rows / batch))), MAX_EPOCHS)
     larger = f"program_batch = {batch}\n" if batch != BATCH else ""
     duration = f"epochs={epochs}" if knows_rows else f"steps={network.steps}"
-    epsilon = EPSILON if survey.classes else 2 * EPSILON  # the gradient of a squared error is twice the error
+    epsilon = network.epsilon
+    if not survey.classes:
+        epsilon *= 2  # the gradient of a squared error is twice the error
     return f"""{larger}client = ClientSettings(
     {duration},
     batch_size={batch},
     optimizer="adamw",
     learning_rate={network.learning_rate},
     optimizer_epsilon={epsilon:.2g},
-    weight_decay={_choose_weight_decay(survey):.2g},
+    weight_decay={_choose_weight_decay(survey, network):.2g},
     schedule=Schedule(name="cosine", final=0.1),
 )"""
 
 
-def _choose_weight_decay(survey: TableSurvey) -> float:
+def _choose_weight_decay(survey: TableSurvey, network: Network) -> float:
     """Return the weight decay of local training."""
     decay = RARE_DECAY if has_rare_classes(survey) else DECAY
-    if survey.columns.text_inputs:
-        decay *= TEXT_DECAY
-    return decay / math.sqrt(_count_effective_rows(survey))
+    return decay * network.decay / math.sqrt(_count_effective_rows(survey))
 
 
 def _count_effective_rows(survey: TableSurvey) -> float:

@@ -58,6 +58,9 @@ def choose_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
     if len(CONTROL.findall(text)) > BINARY * len(text):
         raise NoTable(f"{where} is not a table: expected text, a workbook or Parquet")
     candidates = [(sheet, top) for sheet, top in candidates if sheet.separator != " " or _is_aligned(top)]
+    if any(_has_free_text(top) for sheet, top in candidates if sheet.separator != " "):
+        # Between its spaces, a word such as "class" would be taken for the name of a column.
+        candidates = [(sheet, top) for sheet, top in candidates if sheet.separator != " " or _has_one_width(top)]
 
     def rank(candidate: tuple[Sheet, list[Row]]) -> tuple[int, ...]:
         sheet, top = candidate
@@ -201,6 +204,17 @@ def _names(cells: Sequence[Cell]) -> tuple[str, ...]:
 
 def _count_filled(cells: Sequence[Cell]) -> int:
     return sum(map(bool, map(read_cell_text, cells)))
+
+
+def _has_one_width(top: Sequence[Row]) -> bool:
+    return len({len(cells) for _, cells in top}) == 1
+
+
+def _has_free_text(top: Sequence[Row]) -> bool:
+    """Return whether all rows have the same columns, and one of several has sentences."""
+    rows = [cells for _, cells in top]
+    width = len(rows[0])
+    return width > 1 and _has_one_width(top) and any(_is_of_sentences(rows, at) for at in range(width))
 
 
 def _is_aligned(top: Sequence[Row]) -> bool:

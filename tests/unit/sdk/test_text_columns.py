@@ -148,6 +148,21 @@ def test_the_generated_network_is_narrow_and_has_no_word_of_the_data():
     assert ("Dense(16," in source, "prize" in source) == (True, False)
 
 
+@pytest.mark.parametrize(
+    ("classes", "width", "epsilon", "decay"), [(5, 16, 0.03, 0.013), (6, 64, 0.0001, 0.002), (32, 128, 0.0001, 0.002)]
+)
+def test_more_classes_get_a_wider_network_that_follows_small_gradients(rows, classes, width, epsilon, decay):
+    names = [f"topic{at}" for at in range(classes)]
+    rows.assign(label=np.resize(names, 300), who=["a", "b"] * 150).to_csv("rows.csv", index=False)
+    tables = open_named_tables(DataOptions(csv="rows.csv", client_column="who", text_column="note"))
+    source = task_source(survey_tables(tables))
+    for setting in (f"Dense({width},", f"optimizer_epsilon={epsilon},", f"weight_decay={decay},"):
+        assert setting in source
+    public = source_from_bounds(DataOptions(label_column="label", classes=",".join(names), text_column="note"))
+    assert "Dense(16," in public, "each further weight would get noise in a private run"
+    assert f"optimizer_epsilon={epsilon}," in public
+
+
 @pytest.mark.parametrize("data", [None, "rows.csv"])
 def test_an_update_adds_text_that_was_left_out(data):
     generate()

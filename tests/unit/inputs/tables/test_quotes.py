@@ -69,6 +69,13 @@ def test_a_first_message_is_not_taken_for_the_names():
     assert read(f"kind\twhat was written\n{MESSAGES}").names == ("kind", "what was written")
 
 
+@pytest.mark.parametrize("separator", ",\t")
+def test_a_word_of_a_message_is_not_taken_for_a_name(separator):
+    text = f"{MESSAGES}ham\tmy class is over\nspam\tcall 555 right now\nham\tok\n".replace("\t", separator)
+    table = read(text, names=("label", "class"))
+    assert (table.names, len(table)) == (("1", "2"), 6)
+
+
 def test_a_class_and_a_single_word_may_be_names_or_a_message():
     text = f"spam\ttext\n{MESSAGES}"
     with pytest.raises(DataFileInvalid, match="may be names or an example: expected --header or --no-header"):
