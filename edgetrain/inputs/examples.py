@@ -4,12 +4,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
+from edgetrain.errors import InputInvalid
+
 if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
     from edgetrain.inputs.tables.reading import Reading
 
 #: Where an example starts and ends in its recording: numbers, or dates in ISO 8601.
 Span = tuple[float | str, float | str]
+
+
+class NoWindow(InputInvalid):
+    """A recording can be read, but gives no whole window."""
 
 
 @dataclass(frozen=True)

@@ -1,5 +1,6 @@
 """`edgetrain evaluate`: measure a version without training it."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -57,11 +58,7 @@ def evaluate(
 
     Sites and devices measure as in a run, under their own policies and budgets. If files have their own test part, only that is used.
     """
-    if data is not None and options.given():
-        raise UsageError(
-            "--data finds the format itself: for further options, name the files with --csv, --images or the like"
-        )
-    files = options if options.given() else data
+    files = replace(options, files=data) if options.given() else data
     if is_model_folder(model):
         from edgetrain.sdk.models.evaluating import evaluate as evaluate_folder
 

@@ -10,7 +10,7 @@ UNFIT: Final = re.compile(
 #: Line ends of other systems. A terminal takes a lone carriage return for "overwrite this line".
 LINE_ENDS: Final = re.compile("\r\n?")
 REPLACEMENT: Final = "\ufffd"
-LONGEST_NOTE: Final = 2_000
+LONGEST_NOTE: Final = 800
 #: The first ten entries of a longer list of lines or rows, and the others.
 MANY_LINES: Final = re.compile(r"\b((?:lines|rows) \d[\d-]*(?:, \d[\d-]*){9})((?:, \d+(?:-\d+)?(?=[,)]|$))+)")
 #: The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores our quotes.

@@ -15,6 +15,7 @@ CLIENT: Final = "{client}"
 #: The parts of a pattern that are not plain text. Each further one multiplies the time that a mismatch takes.
 FIELD: Final = re.compile(r"(\{[^{}]*\}|\*+)")
 MAX_FIELDS: Final = 10
+SEPARATOR: Final = re.compile(r"[\W_]")
 EXAMPLES: Final = "'{class}_{client}_*' or '*{walk,run}*'"
 
 
@@ -44,12 +45,14 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
         UsageError: the pattern is invalid.
         DataFileInvalid: a path has two of the classes that the pattern lists.
     """
-    expressions = _compile_pattern(pattern)
+    strict = _compile_pattern(pattern, is_strict=True)
+    loose = _compile_pattern(pattern, is_strict=False)
     labels = {}
     for path, _, folders in files:
         name = path.name if pattern.lower().endswith(path.suffix.lower()) else path.stem
         text = unicodedata.normalize("NFC", "/".join([*folders, name]))
-        matches = {word: match for word, one in expressions.items() if (match := one.fullmatch(text))}
+        tried = {word: strict[word].fullmatch(text) or loose[word].fullmatch(text) for word in strict}
+        matches = {word: match for word, match in tried.items() if match}
         if not matches:
             continue
         longest = max(matches, key=len)
@@ -60,8 +63,11 @@ def label_by_pattern(files: Sequence[Found], pattern: str) -> Labelling:
     return Labelling(pattern, f"those of the pattern {pattern}", f"that do not match {pattern}", labels)
 
 
-def _compile_pattern(pattern: str) -> dict[str, re.Pattern[str]]:
-    """Return a regular expression for each class that a pattern lists, or one under an empty name for `{class}`."""
+def _compile_pattern(pattern: str, *, is_strict: bool) -> dict[str, re.Pattern[str]]:
+    """Return a regular expression for each class that a pattern lists, or one under an empty name for `{class}`.
+
+    If it `is_strict`, no class or client contains a separator that stands next to its field.
+    """
     parts = FIELD.split(unicodedata.normalize("NFC", pattern))
     fields = parts[1::2]
     of_class = [field for field in fields if field.startswith("{") and field != CLIENT]
@@ -73,14 +79,19 @@ def _compile_pattern(pattern: str) -> dict[str, re.Pattern[str]]:
             f"{CLIENT} and a few *, such as {EXAMPLES}"
         )
 
-    def translate(part: str, word: str) -> str:
+    def translate(at: int, word: str) -> str:
+        part = parts[at]
+        if at % 2 == 0:
+            return re.escape(part)
+        beside = SEPARATOR.findall(parts[at - 1][-1:] + parts[at + 1][:1]) if is_strict else []
+        name = f"[^/{re.escape(''.join(beside))}]+?"
         if part in of_class:
-            return re.escape(word) or "(?P<label>[^/]+?)"
+            return re.escape(word) or f"(?P<label>{name})"
         if part == CLIENT:
-            return "(?P<client>[^/]+?)"
-        return ".*?" if part.startswith("*") else re.escape(part)
+            return f"(?P<client>{name})"
+        return ".*?"
 
     return {
-        word: re.compile("(?:.*/)?" + "".join(translate(part, word) for part in parts), re.IGNORECASE)
+        word: re.compile("(?:.*/)?" + "".join(translate(at, word) for at in range(len(parts))), re.IGNORECASE)
         for word in ([""] if of_class == [CLASS] else words)
     }

@@ -27,6 +27,7 @@ class Log:
         origin: the file or folder of its client, also if all logs are read for one owner.
         label: the class of all its rows, unless a column has their labels.
         is_test: whether it is in the data's own test set.
+        name: the path of its first file, for notes, where the names of files repeat.
     """
 
     key: str
@@ -35,6 +36,7 @@ class Log:
     origin: str
     label: str | None = None
     is_test: bool = False
+    name: str = ""
 
     def describe(self) -> str:
         """Return the hashes of its files, and what its path or a table has added to them."""
@@ -97,10 +99,9 @@ class Logs(Tables):
         for log in self._logs:
             self._last_log = log
             table = read_log(log.files, reading, self.sensors)
-            if log.label is not None or len(log.files) > 1:
-                table = replace(table, name=log.key)
+            table = replace(table, name=log.name or table.name)
             if log.label is not None and (column := self.options.label_column):
                 if table.find(column) is not None:
-                    remarks.name(f"Skipped the column {column}, because the whole log has one class", log.key)
+                    remarks.name(f"Skipped the column {column}, because the whole log has one class", table.name)
                 table = set_column(table, column, log.label)
             yield log.client, table

@@ -164,6 +164,10 @@ class _Opener:
         """Sort the files into the logs of these sensors."""
         self._sensors = replace(sensors, shared=(*sensors.shared, *self._taken))
         self._logs = self._files.find_logs(self._sensors, channels, self._remarks)
+        heads = [self._files.read_head(path) for files in self._logs.values() for path in files.values()]
+        # A first row such as 31, 41, 51 could be names, but not if no other log has any.
+        if {None if head is None else head.has_header for head in heads} == {None, False}:
+            self._options = replace(self._options, reading=replace(self._options.reading, header=False))
 
     def find_sensors(self) -> Table:
         """Find the sensors of a new task, and its logs. Return the first table as it is written."""
@@ -195,6 +199,7 @@ class _Opener:
         listing = dict(zip(self._logs, by_first, strict=True)), self._remarks
         found = self._folder.find_client_files(ENDINGS, listing)
         logs = [Log(key, by_first[path], found.clients[key], found.origins[path]) for key, path in found.files.items()]
+        logs = [self._name_by_path(log) if len(log.files) > 1 else log for log in logs]
         are_clients = options.client_column is None and options.clients is None
         return Logs(logs, options, sensors, found.remarks(are_clients=are_clients))
 
@@ -242,7 +247,12 @@ class _Opener:
             remarks.state(sentence)
         options = replace(self._options, label_column=column, client_column=None, clients=clients)
         sensors = replace(self._sensors, shared=(*self._sensors.shared, column))
-        return Logs(sorted(logs, key=lambda log: log.client), options, sensors, remarks, layout.reason)
+        return Logs(
+            sorted(map(self._name_by_path, logs), key=lambda log: log.client), options, sensors, remarks, layout.reason
+        )
+
+    def _name_by_path(self, log: Log) -> Log:
+        return replace(log, name=_get_first(log.files).relative_to(self._top).as_posix())
 
     def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
         return sort_files(

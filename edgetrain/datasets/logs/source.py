@@ -26,6 +26,7 @@ from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut, own_test_set
 from edgetrain.datasets.labels.choosing import advise_label_places
+from edgetrain.datasets.logs.comparing import LogComparison
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.labelled import (
     LabelledWindows,
@@ -40,7 +41,6 @@ from edgetrain.datasets.logs.opening import open_logs
 from edgetrain.datasets.owners import client_id, client_ids, divide_rows
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.tables.contradictions import check_columns
-from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.rows import group_rows
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.declarations import require_settings
@@ -50,7 +50,7 @@ from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.units import parse_rate
 from edgetrain.inputs.tables.columns import Columns, Number
-from edgetrain.inputs.tables.examples import Form, note_unused
+from edgetrain.inputs.tables.examples import SKIPPED_COLUMN, Form, note_unused
 from edgetrain.inputs.tables.labels import WITHOUT_LABEL, label_remedy, skip_new_classes
 from edgetrain.inputs.tables.persons import person_keys
 from edgetrain.inputs.tables.table import Table
@@ -61,8 +61,6 @@ if TYPE_CHECKING:
     from edgetrain.datasets.opening import Folder
 
 BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
-#: The windows of a client whose unit and sign are compared with those of the others.
-MAX_COMPARED_WINDOWS: Final = 100
 
 
 class _Batch(NamedTuple):
@@ -96,13 +94,6 @@ def open_source(task: Task, folder: "Folder") -> ClientSource:
 def find_growth(task: Task, folder: "Folder") -> Growth:
     """Return the classes that the logs have, and the task lacks."""
     return find_table_growth(task, open_logs(folder, task))
-
-
-def _sample_readings(batches: list[_Batch]) -> Array:
-    """Return readings [n, channels] from all over a client's logs."""
-    x = JoinedRows([one.x for one in batches])
-    windows = x.select(np.arange(0, len(x), -(-len(x) // MAX_COMPARED_WINDOWS)))[:]
-    return windows.reshape(-1, windows.shape[-1])
 
 
 class LogSource(RecordingSource):
@@ -188,7 +179,7 @@ class LogSource(RecordingSource):
             batches, remarks = self._kept
         self._kept = None
         is_by_file = options.client_column is None and options.clients is None
-        differences = Differences(self._task, self._form.columns, self._form.learned, are_owners=self.has_owners)
+        comparison = LogComparison(self._task, self._form)
         for _, together in groupby(batches, lambda one: is_by_file and one.client):
             by_name = defaultdict[str, list[_Batch]](list)
             for batch in together:
@@ -197,14 +188,15 @@ class LogSource(RecordingSource):
             self._clients = max(self._clients, len(ids))
             for name in sorted(by_name, key=ids.__getitem__):
                 if self.has_owners and options.owner is None:
-                    differences.add_readings(ids[name], _sample_readings(by_name[name]))
+                    comparison.add(ids[name], [(one.file, one.x) for one in by_name[name]])
                 yield from self._make_parts(ids[name], by_name.pop(name), remarks)
-        self.notes = [*differences.sentences(), *remarks.sentences()]
+        self.notes = [*comparison.list_sentences(), *remarks.sentences()]
 
     def _cut_logs(self, remarks: Remarks) -> Iterator[_Batch]:
         """Yield all windows."""
         spool = Spool()
         cut = Counter[str]()
+        first_files: dict[str, str] = {}
         settings, skipped, total, lack = self._settings, Counter[str](), 0, ""
         self.origins = {"train": [], "test": []}
         self._earlier = self.restore_settings(settings)
@@ -256,7 +248,8 @@ class LogSource(RecordingSource):
             for remark, count in (+counts).items():
                 remarks.add(remark, table.name, count)
             for remark, what in table.notes:
-                remarks.name(remark, what)
+                is_repeated = remark.startswith(SKIPPED_COLUMN) and first_files.setdefault(remark, what) != what
+                remarks.name(remark, "and further logs" if is_repeated else what)
         self.has_traced_sides &= not self._untraced
         note_other_classes(skipped, remarks)
         if lack and not total and not skipped:

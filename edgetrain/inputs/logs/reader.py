@@ -9,6 +9,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.examples import NoWindow
 from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
@@ -92,7 +93,7 @@ class LogReader:
             yield cut
         if not windows:
             lack = explain_no_window(table.where, settings, seconds, self.counts)
-            raise DataFileInvalid(". ".join([lack, *self.list_notes()]))
+            raise NoWindow(". ".join([lack, *self.list_notes()]))
 
     def format_time(self, seconds: float) -> float | str:
         """Return the start or the end of a window as the log writes its times."""

@@ -18,6 +18,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import LABEL_COLUMN, Manifest, TaskSpec
+from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.onnx_checks import OnnxCheck
 from edgetrain.contracts.results import ModelResults, add_caveats
@@ -32,6 +33,8 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.splits import TRAINED_ON
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
+from edgetrain.inputs.declarations import find_kind
+from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.inputs.registry import list_formats
 from edgetrain.inputs.tables.matching import match_classes, match_names
 from edgetrain.models.detection.baselines import constant_metrics
@@ -40,6 +43,9 @@ from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.evaluations import describe_evaluation, describe_findings, join_evaluations
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import read_published_result
+from edgetrain.models.inference.counting import Monitor
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.outliers import describe_outliers
 from edgetrain.models.runtime.frozen import Measured, measure, measure_answers, measure_detections
 from edgetrain.models.runtime.metrics.evaluation import detections_in, infer_answers
 from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
@@ -114,6 +120,8 @@ def evaluate_folder(
     check, parts = None, list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
+        if find_kind(spec) is LOGS and (folder / keys.REFERENCE_FILE).is_file():
+            notes += _note_outliers(spec, parse_record(read(keys.REFERENCE_FILE), keys.REFERENCE_FILE, Reference), x)
         with quiet(), _refuse_other_labels(version):
             measured = measure_by_names(
                 partial(measure, folder, labelled, x, y, _number_clients(clients), owners=clients),
@@ -156,6 +164,12 @@ def evaluate_folder(
         verdict = found.verdict.model_copy(update={"summary": f"{found.verdict.summary} {UNCHECKED}"})
         found = found.model_copy(update={"verdict": verdict})
     return found, check
+
+
+def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tuple[str, ...]:
+    """Return the notes that a prediction gives about these windows, such as one on another unit."""
+    monitor = Monitor(describe_interface(spec), None, reference)
+    return describe_outliers(monitor.find_outliers(monitor.meter.measure(windows), "window {}".format))
 
 
 def _read_with_related_labels(

@@ -24,6 +24,7 @@ from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.models.inputs import read_parts
+from edgetrain.sdk.models.recording_notes import RecordingNotes
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
@@ -166,7 +167,7 @@ def answer_in_batches(
 ) -> Iterator[Predictions]:
     """Read and encode an input, and yield what `answer` gives for each batch, with its place in the input.
 
-    The last batch has the notes on the outliers of all.
+    The last batch has the notes on the outliers of all, and on what was irregular in several recordings.
     """
     parts, interface = read_parts(encoder, data), encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
@@ -174,9 +175,10 @@ def answer_in_batches(
     encoded = [encoder.encode(part.inputs, parts.words) for part in parts.parts]
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()
+    totals = RecordingNotes()
     for part, batches in zip(parts.parts, encoded, strict=True):
         done = 0
-        for batch in batches:
+        for batch in totals.watch(batches, part.files[0]) if len(encoded) > 1 else batches:
             if held is not None:
                 yield held
             answers, files = (
@@ -197,7 +199,9 @@ def answer_in_batches(
             )
             done += len(batch)
     if held is not None:
-        yield replace(held, notes=(*held.notes, *describe_outliers(outliers)))
+        yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
+    elif totals.first_refusal is not None:
+        raise totals.first_refusal
 
 
 def join_predictions(pieces: Iterable[Predictions]) -> Predictions:

@@ -24,6 +24,7 @@ from edgetrain.contracts.trainers import without_keras
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import encode
+from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.tasks.base import Task
 
@@ -68,6 +69,10 @@ class Result:
         metrics = ", ".join(f"{name} {value:.4g}" for name, value in last.items()) + means_words(
             last, self.client_means
         )
+        verdict = None if self.run.model is None else self.run.model.verdict
+        if verdict is not None and (new := verdict.new_clients) is not None:
+            name = name_main_score(new)
+            metrics = f"{name} {new.scores[name]:.4g} for new clients; for known ones {metrics}"
         return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
 
     def _repr_html_(self) -> str:

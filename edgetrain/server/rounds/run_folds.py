@@ -90,7 +90,7 @@ def _measure_folds(
     clients = [reader.read_client(one, tests.get(one.client)) for one in members]
     found = assess_folds(program.skip_frozen_layers(), read_published_weights(stores, last), clients)
     if found is None:
-        raise _NoFolds("too few clients with the same labels have trained")
+        raise _NoFolds("too few clients with the same labels have trained, or their examples are copies")
     return found
 
 

@@ -20,12 +20,15 @@ def test_a_machines_speed_is_learned_and_found_in_a_log_with_another_rate(tmp_pa
     monkeypatch.chdir(tmp_path)
     speeds = np.random.default_rng(0).uniform(1000, 4000, (3, 30))
     logs = {f"pump-{at}": record_vibration(own, 500, at) for at, own in enumerate(speeds)}
-    result = edgetrain.simulate("speed", data=logs, label_column="rpm", window="600ms")
+    result = edgetrain.simulate("speed", data=logs, label_column="rpm", window="600ms", save="model")
     new = result.verdict.new_clients
     assert new.clients == 3
     assert new.scores["r2_score"] > 0.9
     assert "For new clients, a single client's model scores" in result.baselines.conclusion
     assert "(new clients: " in closing_words(result.run)
+    assert "for new clients; for known ones" in repr(result)
+    logs["pump-0"].assign(shake=lambda log: log.shake / 9.81).to_csv("small.csv", index=False)
+    assert any("check the unit" in note for note in edgetrain.evaluate("model", "small.csv").notes)
     for speed in (1500, 3300):
         answers = result.predict(record_vibration([speed], 800, 9).drop(columns="rpm"))
         assert (answers.starts, answers.ends[0]) == ((0, 300, 600, 900, 1200), 600)

@@ -33,6 +33,8 @@ def show(layout):
         ("anna/no anna/yes ben/no", "names", "anna:no anna:yes ben:no"),
         ("all/0_anna_1 all/7_ben_2_b readme", "{class}_{client}_*", "anna:0 ben:7"),
         ("a/Walking_up b/walk_up/1 c/RUN2", "*{walk,walk_up,run}*", "walk walk_up run"),
+        ("get-up/2011-03-f1 sit/2012-m1", "{class}/*-{client}", "f1:get-up m1:sit"),
+        ("anna_get_up ben_sit", "{client}_{class}", "anna:get_up ben:sit"),
         ("no/anna/1 yes/ben/1", "{class}/{client}/*.wav", "anna:no ben:yes"),
     ],
 )

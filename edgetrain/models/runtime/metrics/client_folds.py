@@ -1,5 +1,6 @@
 """Measure a solved last layer on new clients: each fold of clients tests the layer that the others' sums give (ADR 62)."""
 
+import hashlib
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
@@ -7,6 +8,7 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from edgetrain.common.array_types import Array, Int64
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.metrics import main_metric
@@ -35,6 +37,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     """Return the results of all folds together, or None if fewer than two clients can be tested.
 
     `head` takes features. A fold is not tested on a class that all other folds lack, because the run's `model` has learned it.
+    Nor is it tested on copies of the other folds' training examples.
     """
     spec = head.spec
     has_classes = spec.kind == "classification"
@@ -48,15 +51,19 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     labels: list[Array] = []
     answers: list[Array] = []
     owners: list[int] = []
+    hashes = [_hash_features(one.x) for one in clients]
+    copies = 0
     for fold, own_sums in zip(folds, sums, strict=True):
         layer = learner.compute_next_model(model, total - own_sums, STEP)
         learned = {label for at, own in enumerate(classes) if at not in fold for label in own}
         unlearned = sorted(every_class - learned)
+        trained = {key for at, own in enumerate(hashes) if at not in fold for key in own}
         for at in fold:
             client = clients[at]
-            rows = np.arange(len(client.test_x))
+            rows = np.flatnonzero([key not in trained for key in _hash_features(client.test_x)])
+            copies += len(client.test_x) - len(rows)
             if unlearned:
-                rows = rows[~np.isin(client.test_labels, unlearned)]
+                rows = rows[~np.isin(client.test_labels[rows], unlearned)]
             labels.append(client.test_labels[rows])
             answers.append(head.infer(layer, client.test_x)[rows])
             owners += [at] * len(rows)
@@ -66,6 +73,8 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     found = drop_examples(found.model_copy(update={"metric": main_metric(spec.metrics)}))
     if untested := {spec.labels[label] for label in every_class} - found.list_tested_classes():
         found = add_caveats(found, [f"This leaves out {listed(sorted(untested))}, which too few clients have."])
+    if copies:
+        found = add_caveats(found, [f"This leaves out {counted(copies, 'example')} that another client has, too."])
     return AnswerResults(**found.model_dump(include={*AnswerResults.model_fields}))
 
 
@@ -75,6 +84,10 @@ def deal_clients(classes: Sequence[set[int]]) -> list[list[int]]:
     rarest_first = [sorted((holders[label], label) for label in own if holders[label] > 1) for own in classes]
     order = sorted(range(len(classes)), key=rarest_first.__getitem__)
     return [order[first::FOLDS] for first in range(min(FOLDS, len(order)))]
+
+
+def _hash_features(x: Array) -> list[bytes]:
+    return [hashlib.sha256(row.tobytes()).digest() for row in x]
 
 
 def _add_sums(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> Int64:

@@ -22,7 +22,10 @@ from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.models.inference.counting import Monitor
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.references import build_reference
+from edgetrain.sdk.models.predictions import predict_from_files
 from tests.helpers.data_kinds import declare
+from tests.helpers.fakes.box_sets import write_files
+from tests.helpers.fakes.predictors import use_matrices
 from tests.helpers.fakes.site_data import spec_of
 
 ROWS = 160
@@ -106,6 +109,32 @@ def test_logs_without_a_column_of_labels_keep_all_axes(tmp_path, form):
     names, source = generate(tmp_path, {form.format("sit"): log[:60], form.format("walk"): log[60:]})
     assert (names["labels"], len(names["input_kind"].channels)) == (("sit", "walk"), 3)
     assert np.bincount(np.concatenate([part.y for part in source])).tolist() == [3, 5]
+
+
+def test_logs_without_headers_show_that_an_unclear_first_row_is_none(tmp_path):
+    write_files(tmp_path, {"sit/a.txt": "31 40 52\n30 41 50\n" * 20, "walk/b.txt": "31 41 51\n10 20 60\n" * 20})
+    assert sum(len(part.y) for part in generate(tmp_path, {}, rate=20)[1]) == 4
+
+
+def test_a_log_that_two_clients_have_is_named(tmp_path):
+    source = generate(tmp_path, {"anna": ACC, "ben/1": GYRO, "ben/2": ACC.assign(time=TIMES + 10**6)})[1]
+    list(source)
+    assert "Logs of ben that have the same readings as those of anna, and may be copies: 2.csv" in source.notes
+
+
+def test_a_prediction_adds_up_the_gaps_of_its_logs_and_skips_a_short_one(tmp_path, monkeypatch):
+    with_gap = ACC.drop(index=range(40, 60))
+    settings = generate(tmp_path, {"a": with_gap, "b": ACC[:9], "c": with_gap})[0]["input_kind"]
+    use_matrices(monkeypatch)
+    monkeypatch.chdir(tmp_path)
+    spec = spec_of(declare(settings)).model_dump_json()
+    files = {"task.json": spec.encode(), "model.tflite": str([[0, 0]] * 40).encode()}
+    assert predict_from_files(files, ["a.csv", "b.csv", "c.csv"]).notes == (
+        "Gaps in time, which no window spans: 2 (a.csv, c.csv)",
+        "Skipped, because they have no whole window: b.csv",
+    )
+    with pytest.raises(DataFileInvalid, match=r"b\.csv has no whole window"):
+        predict_from_files(files, ["b.csv", "b.csv"])
 
 
 def test_logs_in_a_folder_for_testing_are_the_test_set(tmp_path):

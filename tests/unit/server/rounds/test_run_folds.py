@@ -115,6 +115,14 @@ def test_a_model_that_only_suits_known_clients_is_poor():
     assert verdict.warning.startswith("Warning: for new clients, this model is no better than")
 
 
+def test_a_client_is_not_new_in_what_another_has_trained_on():
+    x, y = make_patients()
+    x[201:206], y[201:206] = x[1:6], y[1:6]
+    verdict = verdict_on(publish(x, y)[1])
+    assert verdict.new_clients.examples == 990
+    assert "This leaves out 10 examples that another client has, too." in verdict.summary
+
+
 def test_a_class_of_one_client_is_named_and_not_counted():
     x, y = make_patients()
     y[:50] = 2

@@ -1,0 +1,46 @@
+"""Compare the logs of clients: their units and signs, and recordings that several have."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.spool import JoinedRows, SpooledArray
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.datasets.tables.differences import Differences
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.example_identity import hash_rows
+
+#: The windows of a client whose unit and sign are compared with those of the others.
+MAX_WINDOWS: Final = 100
+
+
+class LogComparison:
+    """Looks at one client after the other."""
+
+    def __init__(self, task: Task, form: Form) -> None:
+        self._differences = Differences(task, form.columns, form.learned, are_owners=True)
+        #: The first client that has each stretch, by the hash of its first window.
+        self._owners: dict[int, str] = {}
+        self._copies = Remarks()
+
+    def add(self, client: str, stretches: Sequence[tuple[Path | None, Array | SpooledArray]]) -> None:
+        """Add a client's stretches of windows, each with its file."""
+        every = JoinedRows([x for _, x in stretches])
+        sample = every.select(np.arange(0, len(every), -(-len(every) // MAX_WINDOWS)))[:]
+        self._differences.add_readings(client, sample.reshape(-1, sample.shape[-1]))
+        for file, x in stretches:
+            first = x[:1]
+            if len(np.unique(first)) < first.shape[1] / 2:  # resting sensors may be equal by chance
+                continue
+            owner = self._owners.setdefault(int(hash_rows(first)[0]), client)
+            if owner != client:
+                remark = f"Logs of {client} that have the same readings as those of {owner}, and may be copies"
+                self._copies.name(remark, client if file is None else file.name)
+
+    def list_sentences(self) -> list[str]:
+        """Return what the user should check before training."""
+        return [*self._differences.sentences(), *self._copies.sentences()]

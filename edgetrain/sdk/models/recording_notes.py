@@ -1,0 +1,35 @@
+"""Add up what was irregular in the recordings of one prediction."""
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Final
+
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.inputs.encoders import EncodedInputs
+from edgetrain.inputs.examples import NoWindow
+
+COUNTED: Final = re.compile(r"(.+): ([0-9][0-9,]*)")
+
+
+class RecordingNotes:
+    """The `remarks` have each count with its files. `first_refusal` says why the first skipped recording has no window."""
+
+    def __init__(self) -> None:
+        self.remarks = Remarks()
+        self.first_refusal: NoWindow | None = None
+
+    def watch(self, batches: Iterable[EncodedInputs], file: str) -> Iterator[EncodedInputs]:
+        """Yield a file's batches without the notes that are added up. A recording without a window is skipped, as in training."""
+        try:
+            for batch in batches:
+                others = []
+                for note in batch.notes:
+                    if batch.spans and (found := COUNTED.fullmatch(note)):
+                        self.remarks.add(found[1], file, int(found[2].replace(",", "")))
+                    else:
+                        others.append(note)
+                yield replace(batch, notes=tuple(others))
+        except NoWindow as refusal:
+            self.first_refusal = self.first_refusal or refusal
+            self.remarks.name("Skipped, because they have no whole window", file)
