@@ -17,7 +17,7 @@ from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
-from edgetrain.datasets.arrays.copies import Beginnings, find_copies
+from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, Beginnings, find_copies
 from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files
 from edgetrain.datasets.holdout.neighbours import Neighbours
 from edgetrain.datasets.holdout.sides import Sides
@@ -92,7 +92,7 @@ class ClientFolder:
             files = dict(listing[0])
         hashes = {name: hash_file(path) for name, path in files.items()}
         for name in sorted(find_copies(hashes)):
-            self._remarks.name("Skipped, because they are copies of other files", name)
+            self._remarks.name(SKIPPED_COPIES, name)
             del files[name]
         self.tests = [] if owner is None else _find_test_files([*files], self._remarks)
         clients = _assign_clients(folder, [*files], self._remarks) if owner is None else dict.fromkeys(files, owner)

@@ -12,6 +12,7 @@ from edgetrain.common.text.remarks import Remarks
 COPY: Final = re.compile(r"\(\d+\)|(?:^|[\W_])(?:copy|copie|copia|kopie)(?:[\W_]|$)", re.IGNORECASE)
 #: Number of first examples that identify a file.
 BEGINNING: Final = 3
+SKIPPED_COPIES: Final = "Skipped, because they are copies of other files"
 
 
 def find_copies(hashes: Mapping[str, str]) -> set[str]:

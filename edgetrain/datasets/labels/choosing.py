@@ -148,8 +148,9 @@ class LabelSearch:
 
 
 def _has_classes(labelling: Labelling) -> bool:
-    """Return whether the labels differ in more than a number, unlike `take1` and `take2`."""
-    return len({DIGITS.sub("", plain(one.label)) for one in labelling.labels.values()}) > 1
+    """Return whether the labels all differ in more than a number, unlike `walk1` and `walk2`."""
+    classes = labelling.list_classes()
+    return len({DIGITS.sub("", plain(name)) for name in classes}) == len(classes) > 1
 
 
 def _share_classes(labelling: Labelling) -> bool:

@@ -33,7 +33,7 @@ def label_by_folders(files: Sequence[Found], *, has_owners: bool) -> Labelling:
 def label_by_names(files: Sequence[Found]) -> Labelling:
     """Read `CLASS.ext` and `CLASS.ID.ext`. If the files are in several folders, these are their clients."""
     tops = {path: folders[0] if folders else "" for path, _, folders in files}
-    has_owners = all(tops.values()) and len({*tops.values()}) > 1
+    has_owners = all(top not in ("", path.stem) for path, top in tops.items()) and len({*tops.values()}) > 1
     labels = {path: FileLabel(path.name.partition(".")[0], top if has_owners else "") for path, top in tops.items()}
     return Labelling(NAMES, "in the names of the files", "without a class", labels)
 

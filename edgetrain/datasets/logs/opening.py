@@ -13,6 +13,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
+from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, find_copies
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
 from edgetrain.datasets.labels.choosing import DIGITS, advise_label_places
 from edgetrain.datasets.logs.files import Log, Logs
@@ -237,15 +238,20 @@ class _Opener:
             name = one.path.relative_to(self._top).as_posix()
             client = one.client if layout.has_owners else owner or "all"
             logs.append(Log(name, self._logs[name], client, one.origin, one.label, one.split is Split.TEST))
-        if owner is None and not layout.has_owners:
+        client_column = self._find_client_column()
+        if owner is None and client_column is None and not layout.has_owners:
             clients = clients or max(2, len({one.client for one in layout.files if one.split is not Split.TEST}))
         remarks = deepcopy(self._remarks)
         for name, path in self._files.files.items():
             if path in layout.tables:
                 remarks.drop(SIDE_FILES, name)
+        copies = find_copies({log.key: log.describe() for log in logs})
+        for name in sorted(copies):
+            remarks.name(SKIPPED_COPIES, name)
+        logs = [log for log in logs if log.key not in copies]
         for sentence in layout.remarks.sentences():
             remarks.state(sentence)
-        options = replace(self._options, label_column=column, client_column=None, clients=clients)
+        options = replace(self._options, label_column=column, client_column=client_column, clients=clients)
         sensors = replace(self._sensors, shared=(*self._sensors.shared, column))
         return Logs(
             sorted(map(self._name_by_path, logs), key=lambda log: log.client), options, sensors, remarks, layout.reason
@@ -255,6 +261,9 @@ class _Opener:
         return replace(log, name=_get_first(log.files).relative_to(self._top).as_posix())
 
     def _sort(self, classes: Sequence[str], with_column: Collection[str]) -> Layout:
+        options = self._folder.options.labels
+        if self._find_client_column() is not None:
+            options = replace(options, client_column=None)
         return sort_files(
             self._top,
             [self._top / name for name in self._logs if name not in with_column],
@@ -263,8 +272,13 @@ class _Opener:
             clients=self._options.clients,
             owner=self._options.owner,
             classes=Classes(classes) if classes else None,
-            options=self._folder.options.labels,
+            options=options,
         )
+
+    def _find_client_column(self) -> str | None:
+        """Return the column of the clients if it is one of the logs, and not of a table that lists them."""
+        column = self._options.client_column
+        return column if column and any(self._has_column(files, column) for files in self._logs.values()) else None
 
     def _list_side_files(self) -> list[Path]:
         used = {path for files in self._logs.values() for path in files.values()}
@@ -275,9 +289,18 @@ class _Opener:
             head is not None and head.find(column) is not None for head in map(self._files.read_head, files.values())
         )
 
+    def _choose_main_file(self, files: LogFiles) -> Path:
+        """Return the sensor's file that has a usual label column, or else the largest."""
+
+        def rank(path: Path) -> tuple[bool, int]:
+            head = self._files.read_head(path)
+            return head is not None and not {*USUAL}.isdisjoint(map(plain, head.names)), path.stat().st_size
+
+        return max(files.values(), key=rank)
+
     def _read_first(self, logs: Mapping[str, LogFiles]) -> Table:
         """Return the first table with rows. One that cannot be read comes last, because a pattern may leave it out."""
-        paths = sorted(map(_get_first, logs.values()), key=lambda path: self._files.read_head(path) is None)
+        paths = sorted(map(self._choose_main_file, logs.values()), key=lambda path: self._files.read_head(path) is None)
         tables = (read_table(path, self._reading) for path in paths)
         if self._folder.frames:
             tables = (table for _, table in Tables(self._folder.frames, self._options).read(self._reading, Remarks()))

@@ -13,6 +13,7 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
+from edgetrain.datasets.arrays.copies import COPY
 from edgetrain.datasets.logs.survey import find_clock
 from edgetrain.datasets.public_values import parse_names
 from edgetrain.errors import DataFileInvalid, UsageError
@@ -116,6 +117,7 @@ def _refuse_simultaneous_files(folder: LogFolder) -> None:
         PurePosixPath(name).stem: head
         for name in folder.files
         if PurePosixPath(name).parent == parent
+        and not COPY.search(name)
         and (head := folder.read_head(folder.files[name])) is not None
         and len(head) >= limits.MIN_WINDOW_SAMPLES
         and _has_measurements(head)

@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from edgetrain.datasets.opening import Folder
 
 BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
+WITH_ONE_LABEL: Final = ", with one label; or a task with a shorter window"
 
 
 class _Batch(NamedTuple):
@@ -237,7 +238,7 @@ class LogSource(RecordingSource):
                         had,
                         self._tables.is_last_a_test,
                     )
-                lack = lack or explain_no_window(log.where, settings, seconds, counts)
+                lack = lack or explain_no_window(log.where, settings, seconds, counts, WITH_ONE_LABEL)
                 if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
                     self.has_traced_sides = False
             if total == before:
@@ -253,7 +254,7 @@ class LogSource(RecordingSource):
         self.has_traced_sides &= not self._untraced
         note_other_classes(skipped, remarks)
         if lack and not total and not skipped:
-            raise DataFileInvalid(f"{lack}, with one label; or a task with a shorter window")
+            raise DataFileInvalid(lack)
 
     def _check_size(self, name: str, windows: int) -> None:
         """Refuse more windows than a client can have in memory while it trains."""

@@ -110,7 +110,10 @@ def read_log(files: LogFiles, reading: Reading, sensors: Sensors) -> Table:
 
 
 def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
-    """Return the sensor that a file's path names, and the path of its log: `anna/gyro.csv` and `anna_gyro.csv` are `anna.csv`."""
+    """Return the sensor that a file's path names, and the path of its log.
+
+    That of `anna_gyro.csv` and of `gyro/anna.csv` is `anna.csv`. That of `anna/gyro.csv` is named after its folder: `anna/anna.csv`.
+    """
     path = PurePosixPath(name)
     for sensor in sorted(sensors, key=len, reverse=True):
         longer = r"[^\W_]" if sensor[-1].isdigit() else r"[^\W\d_]"
@@ -118,7 +121,10 @@ def split_sensor(name: str, sensors: Iterable[str]) -> tuple[str, str] | None:
         rest, count = re.subn(pattern, "", str(path.with_suffix("")), flags=re.IGNORECASE)
         if count:
             parts = [part.strip(" ._-") for part in RATE.sub("", rest).split("/")]
-            return sensor, ("/".join(filter(None, parts)) or "log") + path.suffix.lower()
+            kept = [*filter(None, parts)]
+            if not parts[-1]:
+                kept.append(kept[-1] if kept else "log")
+            return sensor, "/".join(kept) + path.suffix.lower()
     return None
 
 

@@ -110,8 +110,11 @@ class LogReader:
             raise DataFileInvalid(f"{table.where}: {error}") from None
 
 
-def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str]) -> str:
-    """Return the message for a log with these times that gives no window. `counts` are its irregularities."""
+def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Counter[str], further: str = "") -> str:
+    """Return the message for a log with these times that gives no window. `counts` are its irregularities.
+
+    `further` ends the message, unless a channel is the cause.
+    """
     channel = max(settings.channels, key=lambda name: counts[INCOMPLETE.format(name)])
     if counts[INCOMPLETE.format(channel)]:
         step = settings.slow_channels.get(channel, settings.max_gap / settings.rate)
@@ -123,5 +126,5 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
     pace = f", about {np.median(steps):.3g} s apart" if len(steps) else ""
     return (
         f"{where} has no whole window (rows: {len(seconds):,}{pace}): expected {settings.length / settings.rate:g} s in which no "
-        f"readings are more than {settings.max_gap / settings.rate:.3g} s apart"
+        f"readings are more than {settings.max_gap / settings.rate:.3g} s apart{further}"
     )

@@ -40,7 +40,8 @@ class Sensors:
 
     def join_tables(self, tables: Mapping[str, Table]) -> Table:
         """Return one table with the rows of each sensor's table. A row is empty in the channels of the other sensors."""
-        joined = stack_tables([self._name_channels(sensor, table) for sensor, table in tables.items()])
+        named = [self._name_channels(sensor, table) for sensor, table in tables.items()]
+        joined = stack_tables([_rename_clock(table, named[0]) for table in named])
         others = [name for name in dict.fromkeys(table.name for table in tables.values()) if name != joined.name]
         return replace(joined, where=" + ".join([joined.where, *others]))
 
@@ -81,3 +82,14 @@ class Sensors:
         shared = {*list_named_clocks(table, [TEMPERATURE]), *map(table.find, (self.column, *self.shared))}
         names = [name if at in shared or not name else f"{sensor}.{name}" for at, name in enumerate(table.names)]
         return set_column(replace(table, names=tuple(names)), self.column, sensor)
+
+
+def _rename_clock(table: Table, first: Table) -> Table:
+    """Give a table's clock the name that the first table's has, if each has one column that is named like a clock."""
+    own = list_named_clocks(table, ())
+    usual = list_named_clocks(first, ())
+    if len(own) != 1 or len(usual) != 1:
+        return table
+    names = [*table.names]
+    names[own[0]] = first.names[usual[0]]
+    return replace(table, names=tuple(names))

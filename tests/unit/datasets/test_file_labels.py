@@ -83,6 +83,7 @@ def test_a_table_gives_splits_and_what_it_does_not_match_is_named(tmp_path):
         ("anna/no.1 anna/yes.1 ben/no.1 ben/yes.1", None, {}, "from folders or --labels-from names"),
         ("anna/sit anna/run ben/sit ben/run", None, {"wanted": LOGS}, "from folders or --labels-from names"),
         ("anna_sit ben_sit ben_run", None, {"wanted": LOGS}, "does not show the classes"),
+        ("sit1/raw sit2/raw run1/raw", None, {"wanted": LOGS}, "does not show the classes"),
         ("pump1/a1 pump2/a2", None, {"wanted": LOGS}, "does not show the classes"),
         ("a b", "file,who,word a,anna,no b,ben,yes", {}, "--label-column with one of who, word"),
         ("a b", "file,label a,dog a,cat b,cat", {}, "line 3: a.wav is both dog and cat"),

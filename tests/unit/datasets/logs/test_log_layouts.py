@@ -65,6 +65,7 @@ def predict(settings, frame):
         ({"accel/anna": ACC, "gyro/anna": GYRO[::-1].rename(columns={"x": "roll"})}, {}),
         ({"anna/wrist": ACC, "anna/ankle": GYRO}, {"sensors": ["wrist", "ankle"]}),
         ({"anna/acc": ACC.drop(columns="time"), "anna/gyro": GYRO.drop(columns="time")}, {"rate": 20}),
+        ({"anna/acc": BARE.rename(columns={"time": "timestamp"}), "anna/gyro": GYRO}, {}),
         ({"anna": STACKED}, {}),
         ({"anna": pd.concat([ACC[:1].assign(kind="cc"), IN_TURNS])}, {}),
         ({"anna": IN_TURNS.assign(time=IN_TURNS.time // 1000)}, {"rate": 20}),
@@ -109,6 +110,19 @@ def test_logs_without_a_column_of_labels_keep_all_axes(tmp_path, form):
     names, source = generate(tmp_path, {form.format("sit"): log[:60], form.format("walk"): log[60:]})
     assert (names["labels"], len(names["input_kind"].channels)) == (("sit", "walk"), 3)
     assert np.bincount(np.concatenate([part.y for part in source])).tolist() == [3, 5]
+
+
+@pytest.mark.parametrize("form", ["{}", "anna/{}", "{}/take1", "{}.1"])
+def test_a_folder_of_sensors_has_the_class_of_its_path(tmp_path, form):
+    folders = [form.format("sit"), form.format("walk"), form.format("walk").replace("1", "2")]
+    names, source = generate(tmp_path, {f"{one}/{sensor}": BARE for one in folders for sensor in ("acc", "gyro")})
+    assert (names["labels"], source.has_owners) == (("sit", "walk"), "anna" in form)
+
+
+def test_logs_that_are_named_after_classes_may_name_their_clients_and_have_copies(tmp_path):
+    log = BARE.assign(who=np.repeat(["anna", "ben"], 80))
+    source = generate(tmp_path, dict.fromkeys(("sit/a", "sit/a (1)", "walk/a"), log), client_column="who")[1]
+    assert [(part.client, np.bincount(part.y).tolist()) for part in source] == [("anna", [4, 4]), ("ben", [4, 4])]
 
 
 def test_logs_without_headers_show_that_an_unclear_first_row_is_none(tmp_path):
