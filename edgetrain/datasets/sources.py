@@ -20,7 +20,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_examples as checked_examples
 
 #: Raised with every change after which a reader returns other examples for the same files: they are then stored as a new data set.
-ENCODING: Final = 10
+ENCODING: Final = 11
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MAX_EXAMPLES: Final = 10_000
 #: The `client` of a test part that belongs to none.

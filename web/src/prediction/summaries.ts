@@ -27,7 +27,11 @@ export function summarizeWindow(x: Float32Array, channels: readonly string[]): S
   for (const [channel, own] of series) {
     const sensor = channel.toLowerCase().replace(/[xyz]|[0-9]+/g, "*");
     const { first, squares } = sensors.get(sensor) ?? { first: channel, squares: 0 };
-    sensors.set(sensor, { first, last: channel, squares: squares + average(Float64Array.from(own, (value) => value ** 2)) });
+    sensors.set(sensor, {
+      first,
+      last: channel,
+      squares: squares + average(Float64Array.from(own, (value) => value ** 2)),
+    });
   }
   const magnitudes = [...sensors.values()].map(({ first, last, squares }) => {
     const name = first === last ? first : `${first} to ${last}`;

@@ -3,6 +3,7 @@
 import io
 import json
 import struct
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -22,6 +23,7 @@ from edgetrain.contracts import LABEL_COLUMN, SiteData
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
+from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.predictors import spec_for, use_matrices
@@ -304,12 +306,16 @@ def test_no_reading_is_in_both_a_devices_training_and_its_test_set(tmp_path):
     assert not len(np.intersect1d(read.x, read.test_x))
 
 
-def test_an_earlier_device_keeps_its_version_and_is_told_to_upgrade(machine, cloud, monkeypatch):
+@pytest.mark.parametrize(
+    ("kinds", "settings"),
+    [([], LOG), ([replace(LOGS, features=())], LOG.model_copy(update={"slow_channels": {"ax": 3.0}}))],
+)
+def test_an_earlier_device_keeps_its_version_and_is_told_to_upgrade(machine, cloud, monkeypatch, kinds, settings):
     cloud.roll_out(1, model="rows")
     with monkeypatch.context() as earlier:
-        earlier.setattr(api, "KINDS", [])
+        earlier.setattr(api, "KINDS", kinds)
         listener = Listener(machine)
-        listener.update(2, LOG)()
+        listener.update(2, settings)()
     assert (listener.report.version, listener.report.failure, listener.report.lacks) == (1, None, "input_kind")
     listener.device.sync()
     assert listener.report.version == 2

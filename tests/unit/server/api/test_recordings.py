@@ -82,6 +82,12 @@ def list_windows(found):
     return [(one["start"], one["end"], one["label"]) for one in found.json["predictions"]]
 
 
+def test_a_slow_channel_may_be_in_a_single_row_of_a_request(serve):
+    ask = serve(WINDOWS.model_copy(update={"slow_channels": {"b": 3.0}}))
+    rows = [ROWS[0], *({"time": row["time"], "Höhe": row["Höhe"]} for row in ROWS[1:])]
+    assert list_windows(ask(json.dumps({"instances": rows}).encode())) == EXPECTED
+
+
 def test_a_log_gets_a_line_for_each_window_by_every_entrance(serve, api):
     ask, body = serve(WINDOWS), Path("log.csv").read_bytes()
     for data in ("log.csv", body, ROWS, {name: [row[name] for row in ROWS] for name in ROWS[0]}):
