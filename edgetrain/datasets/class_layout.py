@@ -147,7 +147,9 @@ def sort_files(
         if not has_owners:
             files = _spread_over_clients(files, clients or (CLIENTS if has_splits else _count_default_clients(found)))
         _check_counts(folder, files, wanted)
-    return Layout(files, has_owners, remarks, damaged, _explain_labels(labelling, [*ids.values()]), labelling.tables)
+    used = replace(labelling, labels={file.path: labelling.labels[file.path] for file in files})
+    reason = _explain_labels(used, sorted({file.client for file in files}) if has_owners else [])
+    return Layout(files, has_owners, remarks, damaged, reason, labelling.tables)
 
 
 def clients_for_classes(folder: Path, wanted: ClassFiles) -> int | None:

@@ -222,7 +222,11 @@ def test_a_reference_has_no_small_group_and_no_exact_value():
 @pytest.mark.parametrize(
     ("settings", "example", "expected"),
     [
-        (Windows(channels=("a",), rate=1, length=8, hop=8), [[2], [8]] * 4, [5, math.log(3), math.log(2)]),
+        (
+            Windows(channels=("a",), rate=1, length=8, hop=8),
+            [[2], [8]] * 4,
+            [5, math.log(3), math.log(2), math.log(34) / 2],
+        ),
         (Sound(), [0.5, 0.5, -0.5, -0.5], [math.log(0.5), 1 / 3]),
         (
             Images(),
@@ -241,8 +245,11 @@ def test_a_channel_in_another_unit_gets_a_note(load):
     test = np.random.default_rng(1).normal(5, 1, (100, 8, 2))
     predictor = load(spec_for((8, 2), ("a", "b"), **{INPUT_KIND: settings.to_json()}), test)
     rows = "".join(f"{at},{bar + 60 * (at > 7)},{rpm}\n" for at, (bar, rpm) in enumerate(test[:3].reshape(-1, 2)))
-    (found,) = ask(predictor, "time,bar,rpm\n" + rows).outliers
-    assert (found.name, found.first, found.rows) == ("mean of bar", "the window from 8.0", 2)
+    found = ask(predictor, "time,bar,rpm\n" + rows).outliers
+    assert [(one.name, one.first, one.rows) for one in found] == [
+        ("mean of bar", "the window from 8.0", 2),
+        ("log magnitude of bar", "the window from 8.0", 2),
+    ]
 
 
 def test_a_black_image_is_named_and_decoded_once(load, tmp_path, monkeypatch):
