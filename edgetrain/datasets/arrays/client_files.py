@@ -47,7 +47,7 @@ def list_client_files(folder: Path, endings: Sequence[str], owner: str | None, r
     """Return the files with these endings by their paths in a folder, or a single file. The remarks get the others.
 
     Raises:
-        DataFileInvalid: there are none.
+        DataFileInvalid: no file has one of the endings.
     """
     if folder.is_file():
         return {folder.name: folder}

@@ -71,7 +71,7 @@ class RecordingSource(ClientSource):
             self._hold_out_drawn(hold_out, classes, earlier)
 
     def _hold_out_drawn(self, hold_out: ImportHoldOut, classes: ClientClasses, earlier: DataIndex | None) -> None:
-        """Draw the test clients and say what they cost, or say why there are none."""
+        """Draw the test clients. Tell the user that they do not train, or why no client can be held out."""
         trained = {one.client for one in earlier.clients} if earlier else set()
         tested = earlier.source.get("test_clients", ()) if earlier else ()
         visible = dict.fromkeys(classes, ()) if hold_out.is_apart else classes

@@ -1,4 +1,4 @@
-"""What a user says about the labels of files, and what one way of reading them gives."""
+"""The options for labelling files, and the types of the results."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -28,7 +28,7 @@ class LabelOptions:
 
     @property
     def names_columns(self) -> bool:
-        """Whether a column is named, so that the labels have to be in a table."""
+        """Whether the user names a column. The labels must then come from a table."""
         return self.label_column is not None or self.client_column is not None
 
 

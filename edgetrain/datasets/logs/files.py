@@ -90,7 +90,7 @@ class Logs(Tables):
 
     @property
     def is_last_a_test(self) -> bool:
-        """Whether the log that was read last is in the data's own test set."""
+        """Whether the current log belongs to the test split."""
         return self._last_log is not None and self._last_log.is_test
 
     def _read_all(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:

@@ -1,26 +1,18 @@
 """Find the column of a log's labels, if the user names none. An axis of a sensor is never taken for it."""
 
 import re
-from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.common.text.names import plain
 from edgetrain.datasets.tables.survey import MAX_WHOLE
 from edgetrain.inputs.logs.axes import group_axes
 from edgetrain.inputs.logs.times import Notation
 from edgetrain.inputs.tables.cells import distinct
-from edgetrain.inputs.tables.labels import USUAL
 from edgetrain.inputs.tables.table import Table
 
 UNIT: Final = re.compile(r"[(\[](.+)[)\]]$")
-
-
-def find_usual_column(log: Table, places: Sequence[int]) -> int | None:
-    """Return the one of these columns that is named like labels."""
-    return next((at for usual in USUAL for at in places if plain(log.names[at]) == usual), None)
 
 
 def may_have_classes(log: Table, place: int) -> bool:

@@ -17,7 +17,7 @@ from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, find_copies
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
 from edgetrain.datasets.labels.choosing import DIGITS, advise_label_places
 from edgetrain.datasets.logs.files import Log, Logs
-from edgetrain.datasets.logs.label_columns import find_usual_column, is_axis, may_have_classes
+from edgetrain.datasets.logs.label_columns import is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
 from edgetrain.datasets.logs.survey import find_clock
 from edgetrain.datasets.opening import Folder
@@ -31,7 +31,7 @@ from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.cells import is_number
-from edgetrain.inputs.tables.labels import USUAL
+from edgetrain.inputs.tables.labels import USUAL, find_usual_column
 from edgetrain.inputs.tables.reading import Reading, read_table
 from edgetrain.inputs.tables.spec import ENDINGS
 from edgetrain.inputs.tables.table import Table
@@ -84,7 +84,7 @@ def open_new_logs(folder: Folder) -> Logs:
         logs = opener.try_file_labels(label, folder.options.classes)
         return opener.label_by_column(label) if logs is None else logs
     places = opener.list_free_columns(first)
-    if (usual := find_usual_column(first, places)) is not None:
+    if (usual := find_usual_column(first.names, places)) is not None:
         return opener.label_by_column(first.names[usual])
     with_classes = [first.names[at] for at in places if may_have_classes(first, at)]
     last = first.names[places[-1]] if places else ""

@@ -19,7 +19,7 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise
 from edgetrain.federated.privacy.noisy_means import compute_mean_noise, compute_noisy_means
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
-from edgetrain.inputs.tables.labels import USUAL, label_remedy
+from edgetrain.inputs.tables.labels import USUAL, find_usual_column, label_remedy
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.inputs.tables.table import Table
 
@@ -195,10 +195,10 @@ def _label(table: Table, places: list[int], named: str | None) -> tuple[int, str
     """Return the column of the labels and the reason, by names alone."""
     if named:
         return table.place(named, label_remedy()), ""
-    usual = [at for name in USUAL for at in places if plain(table.names[at]) == name]
-    if not usual:
+    usual = find_usual_column(table.names, places)
+    if usual is None:
         raise UsageError(f"{table.where} has no column named {' or '.join(USUAL)}: expected --label-column")
-    return usual[0], "by its name"
+    return usual, "by its name"
 
 
 def _require_bounds(public: PublicValues, name: str) -> Bounds:

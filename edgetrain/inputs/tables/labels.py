@@ -94,14 +94,17 @@ def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
     return named[at], why
 
 
+def find_usual_column(names: Sequence[str], places: Sequence[int]) -> int | None:
+    """Return the position among `places` whose name is the most usual one for labels, or None."""
+    return next((at for usual in USUAL for at in places if plain(names[at]) == usual), None)
+
+
 def choose_label(where: str, names: Sequence[str], has_words: Callable[[int], bool]) -> tuple[int, str]:
     """Do the same as `label_column` for the names of columns. `has_words` says whether the one at a position has repeated words."""
     if len(names) < 2:  # input, label
         raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
-    for usual in USUAL:
-        for at, name in enumerate(names):
-            if plain(name) == usual:
-                return at, "by its name"
+    if (usual := find_usual_column(names, range(len(names)))) is not None:
+        return usual, "by its name"
     if (words := next((name for at, name in enumerate(names[:-1]) if has_words(at)), None)) is not None:
         raise DataFileInvalid(
             f"{where}: the labels may be in the last column, {names[-1]}, or in one with words, such as {words}: expected --label-column"
