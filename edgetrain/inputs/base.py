@@ -98,6 +98,19 @@ class InputSettings(Contract):
         """Return examples that were made with other settings as these would give them; None if they lack the information."""
         return x if stored.describe_encoding() == self.describe_encoding() else None
 
+    @property
+    def is_forecast(self) -> bool:
+        """Whether an example's label is a later reading of one of its inputs."""
+        return False
+
+    def compute_naive_answers(self, _x: "Array", /) -> "dict[str, Array]":
+        """Return answers [examples] that need no model, by names such as "the last value". A regression has to beat them."""
+        return {}
+
+    def estimate_times(self, _x: "Array", /) -> "Array | None":
+        """Return the seconds from the first of a client's consecutive examples to each; None if they have no order in time."""
+        return None
+
     def list_refusals(self, _old: Self, /) -> list[str]:
         """Return why files that earlier settings could read would be refused now, as phrases that follow "it"."""
         return []
