@@ -66,10 +66,11 @@ class Linear(LearnerSettings):
 
 
 class RescaledLinear(Linear):
-    """`Linear` for a model in which a build has found a `Rescaling` behind the layer."""
+    """`Linear` for a model in which a build has found a `Rescaling` behind the layer, or the end of `backbones.forecast`."""
 
     scale: float = 1.0
     offset: float = 0.0
+    is_relative: bool = Field(default=False, exclude_if=lambda is_relative: not is_relative)
 
 
 #: The learners that clients of this version know.

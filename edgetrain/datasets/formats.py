@@ -31,9 +31,9 @@ def check_kind_options(options: "DataOptions", kind: "InputKind", format_name: s
         if name in (format_name, "files", *own.options):
             continue
         for other in list_readers(format_name):
-            if other.chosen_by is not None and name in (theirs := other.get_format(format_name)).options:
+            if other.chosen_by and name in (theirs := other.get_format(format_name)).options:
                 purpose = f"{flag(name)} is for {theirs.contents}"
                 if task is None:
-                    raise UsageError(f"{purpose}: expected {flag(other.chosen_by)}, too")
+                    raise UsageError(f"{purpose}: expected {' or '.join(map(flag, other.chosen_by))}, too")
                 raise UsageError(f"{purpose}, which task {task.name} does not take. {advise_generating(task)}")
         raise UsageError(f"{flag(name)} has no effect on {own.contents}: leave it out")

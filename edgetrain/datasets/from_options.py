@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -92,6 +93,8 @@ def open_named_data(
 
 def _format_input(value: object) -> str:
     """Return the value of an option for a kind of input as the command line has it."""
+    if isinstance(value, timedelta):
+        return f"{value.total_seconds():f}s"
     return ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
 
 

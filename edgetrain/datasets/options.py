@@ -278,21 +278,31 @@ class DataOptions:
         str | None,
         Option(
             RECORDINGS,
-            "For a new task: the length of an example, such as 2.56s or 500ms. With --csv, the tables are then logs of sensors.",
+            "For a new task: the length of an example, such as 2.56s, or 30rows of a log. With --csv, the tables are then logs.",
             metavar="TIME",
         ),
     ] = None
     hop: Annotated[
         str | None,
         Option(
-            RECORDINGS, "For a new task: the time from one window to the next (default: half a window).", metavar="TIME"
+            RECORDINGS,
+            "For a new task: the time from one window to the next (default: half a window, and less for a forecast).",
+            metavar="TIME",
+        ),
+    ] = None
+    ahead: Annotated[
+        str | None,
+        Option(
+            RECORDINGS,
+            "For a new task: forecast the label column of logs this far ahead, such as 1h or 3rows.",
+            metavar="TIME",
         ),
     ] = None
     rate: Annotated[
         str | float | None,
         Option(
             RECORDINGS,
-            "The rows per second of logs without times. A new task resamples other logs to it (default: their own rate).",
+            "The rows per second of logs without times, as 50 or 1/15min. A new task resamples other logs to it (default: their own).",
             metavar="HZ",
         ),
     ] = None

@@ -146,7 +146,7 @@ class InputKind:
     Attributes:
         settings: the class with which a task declares it.
         formats: the files from which it is trained.
-        chosen_by: the data option that chooses it for a new task, if an earlier kind reads the same format.
+        chosen_by: the data options that each choose it for a new task, if an earlier kind reads the same format.
         proposes: whether a task can be generated from its first format.
         is_baseline: whether clients of every version read it. Others need the feature `input_NAME`.
         endings: of its files, in lower case with the dot.
@@ -164,7 +164,7 @@ class InputKind:
 
     settings: type[InputSettings]
     formats: tuple[FileFormat, ...]
-    chosen_by: str | None = None
+    chosen_by: tuple[str, ...] = ()
     proposes: bool = True
     is_baseline: bool = False
     endings: tuple[str, ...] = ()

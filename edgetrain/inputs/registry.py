@@ -53,7 +53,7 @@ def list_readers(format_name: str) -> list[InputKind]:
 def choose_kind(format_name: str, given: Collection[str]) -> InputKind:
     """Return the kind of a new task from files in this format. `given` are the names of the user's data options."""
     readers = list_readers(format_name)
-    return next((kind for kind in readers if kind.chosen_by in given), readers[0])
+    return next((kind for kind in readers if any(name in given for name in kind.chosen_by)), readers[0])
 
 
 def list_media_types() -> list[str]:

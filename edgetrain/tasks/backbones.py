@@ -8,10 +8,13 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
 
 if TYPE_CHECKING:
     import keras
+
+    from edgetrain.inputs import Windows
 
 SIDE: Final = 28
 #: Filters of its convolutions; the first two are followed by pooling, and the last one has stride 2.
@@ -105,15 +108,30 @@ def dinov2(
     return build_network(side, blocks, pooled=pooled)
 
 
-def motion(length: int, means: Sequence[float], deviations: Sequence[float]) -> "keras.Model":
+def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: bool = False) -> "keras.Model":
     """Return a frozen network from a window [length, channels] of a log to a few hundred features for a last layer.
 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
-    `deviations` give the rough scale of each channel.
+    `deviations` give the rough scale of each channel. `trends` adds features of the channels' slopes, for a number at the window's end.
     """
     from edgetrain.tasks.pretrained.motion import build_network
 
-    return build_network(length, means, deviations)
+    return build_network(length, means, deviations, trends=trends)
+
+
+def forecast(windows: "Windows") -> "keras.Model":
+    """Return the whole model of a forecast, for an `input_kind` with `ahead`: fixed features, and a layer for `Linear`.
+
+    The layer gives the change since the last reading, in units of the window's usual change. So series of any level learn together.
+
+    Raises:
+        TaskInvalid: the windows have no `ahead`.
+    """
+    from edgetrain.tasks.pretrained.forecast import build_network
+
+    if not windows.is_forecast:
+        raise TaskInvalid("backbones.forecast needs Windows with `ahead`: expected at least ahead=1")
+    return build_network(windows)
 
 
 def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":

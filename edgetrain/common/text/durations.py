@@ -27,6 +27,8 @@ SPELLINGS: Final[Mapping[TimeUnit, str]] = {
     "h": "h|hours?",
     "d": "d|days?",
 }
+#: A description has fractions of minutes, hours or days only from this number on.
+MIN_FRACTIONAL: Final = 20
 #: A number and a word. A comma before three digits may separate thousands, so it is not read.
 QUANTITY: Final = re.compile(r"(\d{1,12}(?:\.\d*|,\d\d?)?|\.\d+) ?([a-zμ]*)")
 
@@ -62,3 +64,13 @@ def format_duration(seconds: int) -> str:
     """Format seconds in the largest unit that divides them, as `parse_duration` reads them."""
     units: tuple[TimeUnit, ...] = ("d", "h", "min", "s")
     return next(f"{seconds // SECONDS[unit]:.0f}{unit}" for unit in units if seconds % SECONDS[unit] == 0)
+
+
+def describe_duration(seconds: float, space: str = " ") -> str:
+    """Return seconds for a reader, such as `2.56 s`, `15 min` or `7 d`. Without a `space`, an option takes the text."""
+    units: tuple[TimeUnit, ...] = ("d", "h", "min")
+    for unit in units:
+        number = round(seconds / SECONDS[unit], 6)
+        if seconds > SECONDS["min"] and (number.is_integer() or number >= MIN_FRACTIONAL):
+            return f"{number:g}{space}{unit}"
+    return f"{seconds:g}{space}s"

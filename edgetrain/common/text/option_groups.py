@@ -5,7 +5,7 @@ from typing import Final
 #: Those that choose the test set.
 TEST_OPTIONS: Final = ("test_share", "test_clients")
 #: Those that a kind's source gets as text, in `FolderOptions.input_options`.
-INPUT_OPTIONS: Final = ("window", "hop", "rate", "time_column", "sensors", "labels_from")
+INPUT_OPTIONS: Final = ("window", "hop", "ahead", "rate", "time_column", "sensors", "labels_from")
 #: Those that say how the cells of a table are written, and how its file is read.
 NOTATION: Final = ("encoding", "missing", "date_order", "decimal_mark")
 READING: Final = (*NOTATION, "header", "no_header", "totals")

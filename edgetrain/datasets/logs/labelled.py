@@ -37,7 +37,7 @@ def cut_labelled(
     """Yield the windows of one log in batches, and add what was irregular to `counts`.
 
     Its `pieces` have seconds, values, and labels [rows, n], which are NaN where a row has none. A window lies within one class; for
-    numbers, its label is their mean.
+    numbers, its label is the last of them or their mean, as `label_at` says.
     """
     width, own_counts = len(settings.channels), Counter[str]()
     stretch = _Stretch(settings, 0, own_counts, are_classes=are_classes)
@@ -142,7 +142,7 @@ class _Stretch:
             inside = self._labels[slice(*bounds[at])]
             is_kept[at] = not np.isnan(inside).all(0).any()
             if is_kept[at]:
-                y[at] = np.nanmean(inside, 0)
+                y[at] = _find_last_numbers(inside) if settings.label_at == "end" else np.nanmean(inside, 0)
         if not is_kept.all():
             self._counts[WITHOUT_NUMBER] += int((~is_kept).sum())
         reach, overlaps = (settings.length + 2 * self._grid.margin - 1) / settings.rate, []
@@ -153,6 +153,12 @@ class _Stretch:
             self._starts.append(start)
         rows = self._first_row + np.searchsorted(self._times, starts[is_kept, None] + self._extent)
         return LabelledWindows(x[is_kept], y[is_kept], np.array(overlaps, np.int64), rows)
+
+
+def _find_last_numbers(labels: Array) -> Array:
+    """Return the last number in each column of [rows, n]."""
+    backwards = labels[::-1]
+    return np.asarray(backwards[np.isnan(backwards).argmin(0), np.arange(labels.shape[1])])
 
 
 def share_labels(labels: Array, order: Array, by_sensor: Iterable[Array]) -> None:

@@ -6,6 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+import numpy as np
+
 from edgetrain import limits
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
@@ -29,6 +31,7 @@ from edgetrain.inputs.logs.files import SIDE_FILES, LogFiles, LogFolder
 from edgetrain.inputs.logs.reader import make_reading
 from edgetrain.inputs.logs.sensors import Sensors
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.split_clocks import find_split_clock, list_clock_columns
 from edgetrain.inputs.logs.times import list_named_clocks
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.labels import USUAL, find_usual_column
@@ -79,6 +82,8 @@ def open_new_logs(folder: Folder) -> Logs:
     given = folder.options.tables
     opener = _Opener(folder, replace(given.reading, names=(*USUAL, *filter(None, [given.label_column])), is_log=True))
     first = opener.find_sensors()
+    if "ahead" in folder.options.input_options:
+        return opener.label_by_column(given.label_column or _find_series(first, opener.list_free_columns(first)))
     if given.label_column is not None or folder.options.labels.labels_from is not None:
         label = given.label_column or USUAL[0]
         logs = opener.try_file_labels(label, folder.options.classes)
@@ -103,6 +108,17 @@ def open_new_logs(folder: Folder) -> Logs:
     if may_be_label and first.has_header and not opener.names_may_be_classes:
         return opener.label_by_column(last)
     raise DataFileInvalid(f"{first.where} has only measurements, and no column of classes: expected {remedy}")
+
+
+def _find_series(log: Table, places: Sequence[int]) -> str:
+    """Return the name of the only column with numbers among these, or raise `DataFileInvalid`."""
+    clock = {*map(log.find, list_clock_columns(log, find_split_clock(log)))}
+    names = [log.names[at] for at in places if at not in clock and np.isfinite(log.numbers(at).values).any()]
+    if len(names) != 1:
+        raise DataFileInvalid(
+            f"{log.where} has numbers in {listed(names) or 'no column'}: expected {option('label_column')} with the one to forecast"
+        )
+    return names[0]
 
 
 def open_without_task(folder: Folder) -> Tables:

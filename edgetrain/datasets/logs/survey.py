@@ -21,6 +21,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.logs.ordering import MAX_COPIES, MAX_TICK, UNUSUAL
 from edgetrain.inputs.logs.rows import RowParser, order_rows, read_channel
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.split_clocks import find_split_clock, join_clock, list_clock_columns
 from edgetrain.inputs.logs.times import (
     TEMPERATURE,
     USUAL_UNITS,
@@ -40,6 +41,8 @@ MAX_LOGS: Final = 5
 MAX_SEARCHED_ROWS: Final = 10_000
 #: The rows of a log that show its rate.
 MAX_MEASURED_ROWS: Final = 2_000_000
+#: About so many rows of a log show whether its dates begin with the day.
+MAX_ORDER_ROWS: Final = 1000
 #: A slow channel's reading stays valid for this many of its usual steps.
 VALID_STEPS: Final = 3
 #: A step of this many times the usual one is a gap.
@@ -58,31 +61,71 @@ class Clock:
     rate: float
     unit: TimeUnit | None = None
     day_first: bool | None = None
+    #: Whether the times are dates or Unix times, and the columns of a clock that has several.
+    is_dated: bool = False
+    parts: tuple[str, ...] = ()
 
 
 def survey_clock(tables: Logs, window: float, rate: float | None, column: str | None) -> Clock:
-    """Return the clock of the first logs. `window` is in seconds; `rate` and `column` are the user's, if they were given.
+    """Return the clock of the first logs. `window` is in seconds, or 0 if it is in rows; `rate` and `column` are the user's, if given.
 
     Raises:
         DataFileInvalid: the logs do not show it; the message names the options that do.
     """
-    options, clocks = tables.options, list[Clock]()
-    taken = [*filter(None, (options.label_column, options.client_column, *options.ignored, *options.kept))]
+    taken = _list_taken_columns(tables)
+    clocks = []
     for whole in islice(_read_logs(tables), MAX_LOGS):
         by_sensor = tables.sensors.group_rows(whole).values()
         log = whole.rows(max(by_sensor, key=len)) if by_sensor else whole
-        if column is not None:
-            place = log.place(column, f"one for {option('time_column')}")
-        elif (found := find_clock(log, taken)) is not None:
-            place = found
-        elif rate is not None:
-            return Clock(None, rate)
-        else:
-            raise DataFileInvalid(
-                f"{log.where} has no column that is clearly its clock: expected {option('time_column')} with its name, or "
-                f"{option('rate')} with the rows in a second"
-            )
+        if (place := _choose_clock(log, column, taken, is_needed=rate is None and window > 0)) is None:
+            return Clock(None, rate or 1)
         clocks.append(_measure_clock(_select_readings(log, place, taken), place, window, rate))
+    return _combine_clocks(clocks, rate)
+
+
+def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *, counts_rows: bool) -> Clock:
+    """Do the same as `survey_clock` for the column that is forecast. If the user `counts_rows`, times need no unit."""
+    label = tables.options.label_column or ""
+    taken = _list_taken_columns(tables)
+    clocks = []
+    for whole in islice(_read_logs(tables, fewest=2), MAX_LOGS):
+        log = whole.rows(~whole.numbers(whole.place(label, "the column to forecast")).gaps)
+        if len(log) <= 1:
+            continue
+        name = column or find_split_clock(log, taken)
+        parts = tuple(list_clock_columns(log, name))
+        log = join_clock(log, name)
+        if (place := _choose_clock(log, name, taken, is_needed=rate is None and not counts_rows)) is None:
+            return Clock(None, rate or 1)
+        clock = _measure_clock(log, place, 0, rate, merges_equal=True)
+        if clock.unit and not (clock.is_dated or rate or counts_rows or find_named_unit(log.names[place])):
+            raise DataFileInvalid(
+                f"{log.cell(0, place)}, which has no unit: expected {option('rate')}, such as 1/15min, or {option('ahead', '1row')}"
+            )
+        clocks.append(replace(clock, parts=parts))
+    return _combine_clocks(clocks, rate)
+
+
+def _list_taken_columns(logs: Logs) -> list[str]:
+    """Return the columns to which the options give another role than that of the clock."""
+    options = logs.options
+    return [*filter(None, (options.label_column, options.client_column, *options.ignored, *options.kept))]
+
+
+def _choose_clock(log: Table, column: str | None, taken: Collection[str], *, is_needed: bool) -> int | None:
+    """Return the position of the user's `column` or of the likeliest clock, or raise `DataFileInvalid` if one `is_needed`."""
+    if column is not None:
+        return log.place(column, f"one for {option('time_column')}")
+    if (place := find_clock(log, taken)) is None and is_needed:
+        raise DataFileInvalid(
+            f"{log.where} has no column that is clearly its clock: expected {option('time_column')} with its name, or "
+            f"{option('rate')} with the rows in a second"
+        )
+    return place
+
+
+def _combine_clocks(clocks: list[Clock], rate: float | None) -> Clock:
+    """Return the first clock, with the user's rate or else the median one."""
     if not clocks:
         raise DataFileInvalid(f"no log has {limits.MIN_WINDOW_SAMPLES} rows: expected at least one whole window")
     return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks))
@@ -140,11 +183,11 @@ def measure_period(times: Array) -> float:
     return float(changes[np.abs(changes) <= longest].mean())
 
 
-def _read_logs(tables: Logs) -> Iterator[Table]:
+def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
         logs = [table] if place is None else table.split([rows for _, rows in group_rows(table, place)])
-        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in logs if len(log) >= limits.MIN_WINDOW_SAMPLES)
+        yield from (log.rows(slice(MAX_MEASURED_ROWS)) for log in logs if len(log) >= fewest)
 
 
 def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
@@ -156,15 +199,21 @@ def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
     return log.rows(~log.numbers(max(shares, key=shares.__getitem__)).gaps)
 
 
-def _measure_clock(log: Table, place: int, window: float, rate: float | None) -> Clock:
+def _measure_clock(log: Table, place: int, window: float, rate: float | None, *, merges_equal: bool = False) -> Clock:
+    """Return the clock in a column. If it `merges_equal` times, their rows count as one, and do not share a step."""
     notation, name, day_first, unit = Notation.detect(log, place) or Notation(), log.names[place], log.day_first, None
     if notation.form == "number":
         times = read_channel(log, place, None, alone=False)
     else:
         times = notation.read_seconds(log, place, day_first, alone=False)
-        if day_first is None and (shown := day_orders([log.columns[place][0], log.columns[place][-1]]).keys() - {None}):
+        if day_first is None and (
+            shown := day_orders(log.columns[place][:: max(1, len(log) // MAX_ORDER_ROWS)]).keys() - {None}
+        ):
             day_first = True in shown
     times = times[order_rows(times)]
+    is_dated = notation.form == "date" or (notation.form == "number" and are_unix_times(times))
+    if merges_equal:
+        times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]
     ticks = np.diff(np.unique(times))
     if len(ticks) and (period := measure_period(times)) > 0:
         if notation.form == "number":
@@ -172,7 +221,7 @@ def _measure_clock(log: Table, place: int, window: float, rate: float | None) ->
         tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]
         _refuse_bursts(log, place, ticks * SECONDS[unit or "s"], LONG_STEP * max(tick, period), window)
         if tick <= max(MAX_TICK, UNUSUAL * MAX_COPIES * period, window):
-            return Clock(name, _round_rate(1 / period), unit, day_first)
+            return Clock(name, _round_rate(1 / period), unit, day_first, is_dated)
     raise DataFileInvalid(
         f"{log.cell(0, place)}, and its {len(log):,} rows have too few different times to show the rate and the gaps: expected "
         f"times that are not rounded, as a spreadsheet may do; or {option('ignore_column', name)} and {option('rate')}"
@@ -196,6 +245,8 @@ def _guess_unit(log: Table, place: int, middle: float, period: float, window: fl
     lengths = {unit: round(window / period / SECONDS[unit]) for unit in USUAL_UNITS}
     fitting = [unit for unit in lengths if limits.MIN_WINDOW_SAMPLES <= lengths[unit] <= limits.MAX_WINDOW_SAMPLES]
     since_1970 = [unit for unit in USUAL_UNITS[:-1] if UNIX_TIMES[0] < middle * SECONDS[unit] < UNIX_TIMES[1]]
+    if not window:  # it counts rows, so any unit will do
+        return since_1970[0] if since_1970 else "s"
     # A time since booting may look like one since 1970, but then its rows would be many windows apart.
     if units := [unit for unit in since_1970 if lengths[unit]] or fitting:
         return units[0]

@@ -74,7 +74,7 @@ class PublicValues:
         return next((bounds for known, bounds in self.bounds.items() if plain(known) == plain(name)), None)
 
 
-def describe_tables(tables: Tables, public: PublicValues) -> TableSurvey:
+def describe_tables(tables: Tables, public: PublicValues, *, is_forecast: bool = False) -> TableSurvey:
     """Return the survey that follows from the public values and the first table's names of columns. Other columns are left out.
 
     Raises:
@@ -105,15 +105,26 @@ def describe_tables(tables: Tables, public: PublicValues) -> TableSurvey:
         if at not in (label, *described)
     }
     survey = derive_survey(
-        public, table.names[label], [described[at] for at in sorted(described)], options.reading.missing
+        public,
+        table.names[label],
+        [described[at] for at in sorted(described)],
+        options.reading.missing,
+        is_forecast=is_forecast,
     )
     return replace(survey, why_column=why_column, left_out=left_out, unused=(*left_out, *options.ignored))
 
 
 def derive_survey(
-    public: PublicValues, label: str, columns: Sequence[Column] | None = None, missing: Iterable[str] = ()
+    public: PublicValues,
+    label: str,
+    columns: Sequence[Column] | None = None,
+    missing: Iterable[str] = (),
+    *,
+    is_forecast: bool = False,
 ) -> TableSurvey:
     """Return the survey that follows from the public values alone. `columns` are theirs, in the order and spelling of a table.
+
+    A forecast's label is also its first input.
 
     Raises:
         UsageError: the labels are not described, or no input is.
@@ -127,7 +138,10 @@ def derive_survey(
         raise UsageError(
             f"the labels are in {label}: expected either --classes with at least two, or --bounds {label}=LOW:HIGH"
         )
-    if not (inputs := [column for column in columns if column is not of_label]):
+    inputs = [column for column in columns if column is not of_label]
+    if is_forecast and of_label is not None:
+        inputs.insert(0, of_label)
+    if not inputs:
         raise UsageError(
             f"there is no input column besides {label}: expected --bounds or --categories for at least one, or --text-column"
         )

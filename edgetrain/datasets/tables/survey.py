@@ -18,7 +18,7 @@ from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
-from edgetrain.inputs.tables.columns import Column, Columns
+from edgetrain.inputs.tables.columns import Column, Columns, Number
 from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.inputs.tables.survey import (
     HAS_NO_NAME,
@@ -31,6 +31,7 @@ from edgetrain.inputs.tables.survey import (
     explain_left_out,
 )
 from edgetrain.inputs.tables.table import Table, index_words
+from edgetrain.inputs.tables.values import for_gaps
 
 Learned = Literal["classes", "numbers"]
 #: Whole numbers are classes if there are at most this many different ones.
@@ -68,8 +69,10 @@ class TableSurvey:
     is_log: bool = False
 
 
-def survey_tables(tables: Tables, learned: Learned | None = None, *, has_trees: bool = False) -> TableSurvey:
-    """Read all tables. `learned` says whether the labels are classes or numbers.
+def survey_tables(
+    tables: Tables, learned: Learned | None = None, *, has_trees: bool = False, is_forecast: bool = False
+) -> TableSurvey:
+    """Read all tables. `learned` says whether the labels are classes or numbers. A forecast's label is also its first input.
 
     Raises:
         DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
@@ -121,6 +124,12 @@ def survey_tables(tables: Tables, learned: Learned | None = None, *, has_trees: 
     if labels.values >= MIN_COPIED_ROWS:
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
+    if is_forecast:
+        if labels.doubt:
+            raise DataFileInvalid(labels.doubt)
+        if labels.word:
+            raise DataFileInvalid(f"{labels.word}: expected a number to forecast{for_gaps()}")
+        proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
     classes, why = infer_classes(labels, spellings, learned)
     return TableSurvey(

@@ -64,6 +64,8 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
     `by_owners` means that sites or devices hold all examples.
     """
     settings = find_settings(spec)
+    if settings is not None and settings.is_forecast:
+        return find_task_obstacle(spec)
     if settings is None or (cause := settings.explain_shared_data(by_owners=by_owners)) is None:
         return None
     again = "" if by_owners else ", and import the data again"

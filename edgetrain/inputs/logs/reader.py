@@ -8,9 +8,11 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import describe_duration
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import NoWindow
 from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
+from edgetrain.inputs.logs.forecast_cutter import ForecastCutter
 from edgetrain.inputs.logs.rows import RowParser
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.times import measure_steps
@@ -34,13 +36,18 @@ def make_reading(settings: Windows, given: Reading) -> Reading:
     )
 
 
+def make_cutter(settings: Windows) -> WindowCutter | ForecastCutter:
+    """Return the cutter of the windows that want predictions."""
+    return ForecastCutter(settings) if settings.is_forecast else WindowCutter(settings)
+
+
 class LogReader:
     """Reads one log. `rate` is for a log without times, and `time_column` replaces that of the task."""
 
     def __init__(self, settings: Windows, rate: float | None = None, time_column: str | None = None) -> None:
-        self._settings, self._cutter = settings, WindowCutter(settings)
+        self._settings, self._cutter = settings, make_cutter(settings)
         self._parser = RowParser(settings, self._cutter.counts, rate, time_column)
-        self._batch_rows = settings.hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
+        self._batch_rows = settings.answer_hop * BATCH_NUMBERS // (settings.length * len(settings.channels))
 
     @property
     def counts(self) -> Counter[str]:
@@ -49,7 +56,7 @@ class LogReader:
 
     def continue_with(self, settings: Windows) -> None:
         """Cut further rows with other settings. Their windows begin anew, as after a gap."""
-        cutter = WindowCutter(settings)
+        cutter = make_cutter(settings)
         cutter.counts.update(self._cutter.counts)
         self._settings, self._cutter = settings, cutter
         self._parser.continue_with(settings, cutter.counts)
@@ -123,8 +130,13 @@ def explain_no_window(where: str, settings: Windows, seconds: Array, counts: Cou
             "(`slow_channels` in the task's file allows longer)"
         )
     steps = measure_steps(seconds[:BATCH_NUMBERS])
-    pace = f", about {np.median(steps):.3g} s apart" if len(steps) else ""
+    pace = f", about {_describe_roughly(float(np.median(steps)))} apart" if len(steps) else ""
     return (
-        f"{where} has no whole window (rows: {len(seconds):,}{pace}): expected {settings.length / settings.rate:g} s in which no "
-        f"readings are more than {settings.max_gap / settings.rate:.3g} s apart{further}"
+        f"{where} has no whole window (rows: {len(seconds):,}{pace}): expected {describe_duration(settings.length / settings.rate)} "
+        f"in which no readings are more than {_describe_roughly(settings.max_gap / settings.rate)} apart{further}"
     )
+
+
+def _describe_roughly(seconds: float) -> str:
+    """Describe a duration with three digits, or in whole seconds if these have more."""
+    return describe_duration(round(seconds) if seconds >= 100 else float(f"{seconds:.3g}"))

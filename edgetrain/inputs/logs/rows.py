@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
@@ -13,17 +13,23 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit
 from edgetrain.common.text.numbers import Mark
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.calendar import read_week_hours, sort_dated_rows
 from edgetrain.inputs.logs.ordering import MAX_DELAY
 from edgetrain.inputs.logs.sensors import OTHER_SENSOR, Sensors
 from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
+from edgetrain.inputs.tables.clocks import are_unix_times
+from edgetrain.inputs.tables.dates import parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import for_gaps, read_numbers
 
 #: A whole log is sorted if more than this share of its clock's changes go back. Fewer are restarts, or late rows.
 UNSORTED: Final = 0.1
+#: A forecast's log has several series if more than this share of its readings differ from another at the same time.
+MAX_SIMULTANEOUS: Final = 0.2
 #: Models square a window's values in float32.
 MAX_VALUE: Final = 1e18
 #: No counter of 64 bits reaches it.
@@ -48,6 +54,8 @@ class RowParser:
         self._rows = Counter[str]()
         #: The times and values of the first rows, until they show the unit.
         self._waiting: list[tuple[Array, Array]] = []
+        #: Whether the times of a whole log are dates or Unix times.
+        self.is_dated = False
 
     def continue_with(self, settings: Windows, counts: Counter[str]) -> None:
         """Parse further rows for other settings. The log keeps its clock, or the rate at which its rows were counted."""
@@ -77,12 +85,33 @@ class RowParser:
             rows = _interleave_sensors(times, by_sensor)
         else:
             rows = order_rows(times)
-            if (rows[1:] < rows[:-1]).any():
-                self.counts[SORTED] += len(rows)
-        seconds = times[rows]
         self._choose_unit(times[max(by_sensor, key=len, default=rows)[:PIECE_CELLS]])
+        self.is_dated = (self._notation or Notation()).form == "date" or are_unix_times(times)
+        if self.settings.is_forecast:
+            if self.is_dated:
+                rows = sort_dated_rows(times * SECONDS[self.unit], rows, 1 / self.settings.rate)
+            self._require_one_series(table, times, rows)
+        if not by_sensor and (rows[1:] < rows[:-1]).any():
+            self.counts[SORTED] += len(rows)
+        seconds = times[rows]
         seconds *= SECONDS[self.unit]
         return seconds, rows
+
+    def _require_one_series(self, table: Table, times: Array, rows: Array) -> None:
+        """Refuse a forecast's log if many of its ordered rows have the same time and different readings."""
+        readings = read_channel(table, self._find_channels(table)[0], self.settings.decimal, alone=False)
+        rows = rows[~np.isnan(readings[rows])]
+        clashes = np.flatnonzero((np.diff(times[rows]) == 0) & (np.diff(readings[rows]) != 0))
+        if len(clashes) > MAX_SIMULTANEOUS * len(rows):
+            first, second = table.lines[rows[clashes[0] :][:2]]
+            raise DataFileInvalid(
+                f"{table.where} has several values of {self.settings.channels[0]} for the same time, as in {table.unit}s {first} and "
+                f"{second}: expected one series in a file, with exact times; or, to train or evaluate, {option('client_column')}"
+            )
+
+    def convert_to_utc(self, seconds: Array) -> Array:
+        """Return the log's seconds without its time zone, so that they can be compared with those of another log."""
+        return seconds - (parse_zone((self._notation or Notation()).zone) or 0)
 
     def read_values(self, table: Table, rows: Array) -> Iterator[tuple[slice, Array]]:
         """Yield the values of these rows in pieces, each after its place among them. Raises `DataFileInvalid` for an invalid cell."""
@@ -104,12 +133,14 @@ class RowParser:
 
     def release(self, *, is_last: bool) -> tuple[Array, Array]:
         """Return the rows that wait, if the unit of their times is known, or if no more will come."""
-        nothing = np.empty(0), np.empty((0, len(self.settings.channels)))
+        nothing = np.empty(0), np.empty((0, self.settings.shape[1]))
         times, values = map(np.concatenate, zip(nothing, *self._waiting, strict=True))
         if self._unit is None:
             steady = times
             if self.settings.sensors:  # the step from one sensor's row to another's shows no rate
-                steady = max((times[is_known] for is_known in ~np.isnan(values.T)), key=len)
+                steady = max(
+                    (times[is_known] for is_known in ~np.isnan(values.T[: len(self.settings.channels)])), key=len
+                )
             if len(measure_steps(steady)) < FIRST_STEPS and not is_last and len(times) <= limits.MAX_ROWS_AT_ONCE:
                 self._waiting = [(times, values)]
                 return nothing
@@ -130,7 +161,18 @@ class RowParser:
         """Return seconds as the log writes its times. Without a time column, they count from its first row."""
         return (self._notation or Notation()).format(seconds, self.unit)
 
-    def find_clock(self, table: Table) -> int | None:
+    def find_clock_columns(self, table: Table) -> list[int | None]:
+        """Return the positions of the columns with the times; none if the rows are evenly spaced. Raises as `_find_clock` does."""
+        if parts := list_clock_columns(table, self._name_split_clock()):
+            return [*map(table.find, parts)]
+        place = self._find_clock(table)
+        return [] if place is None else [place]
+
+    def _name_split_clock(self) -> str | None:
+        """Return the clock's name if it may stand for several columns, which only the clients of forecasts can read."""
+        return (self._time_column or self.settings.time_column) if self.settings.is_forecast else None
+
+    def _find_clock(self, table: Table) -> int | None:
         """Return the position of the times; None if the rows are evenly spaced.
 
         Raises:
@@ -143,6 +185,8 @@ class RowParser:
             named = list_named_clocks(table, self.settings.channels)
             if len(named) == 1:
                 place = named[0]
+            elif self.settings.has_calendar:
+                place = table.place(usual, f"one with the dates, or {option('time_column')} with its name")
             elif self._rate is None:
                 place = table.place(usual, f"one with the times, or {option('rate')} with the rows in a second")
         if place is not None and self._rate not in (None, self.settings.rate):
@@ -160,11 +204,16 @@ class RowParser:
         values = np.stack([read_channel(table, place, self.settings.decimal, alone=alone) for place in places], 1)
         for row, channel in np.argwhere(np.abs(values) > MAX_VALUE)[:1]:
             raise DataFileInvalid(f"{table.cell(row, places[channel])}: expected at most {MAX_VALUE:g}{for_gaps()}")
+        if self.settings.has_calendar:
+            table = join_clock(table, self._name_split_clock())
+            clock = cast("int", self._find_clock(table))
+            return np.column_stack([values, read_week_hours(table, clock, self.settings.day_first, alone=alone)])
         return values
 
     def _read_times(self, table: Table, *, alone: bool) -> Array:
         settings = self.settings
-        if (place := self.find_clock(table)) is None:
+        table = join_clock(table, self._name_split_clock())
+        if (place := self._find_clock(table)) is None:
             self._unit = "s"
             return self._number_rows(table) / (self._rate or settings.rate)
         notation = self._notation or Notation.detect(table, place)

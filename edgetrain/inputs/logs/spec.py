@@ -1,12 +1,13 @@
 """The description of logs."""
 
+import math
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 
 from pydantic import Field, PositiveFloat, model_validator
 
 from edgetrain import limits
-from edgetrain.common.text.durations import TimeUnit
+from edgetrain.common.text.durations import SECONDS, TimeUnit, describe_duration
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_groups import READING
 from edgetrain.contracts.predictions import ModelInterface
@@ -20,6 +21,10 @@ ONLY_FOR_ROWS: Final = ("public_test", "text_column", "categories", "statistics_
 SENSOR_COLUMN: Final = "sensor"
 #: The feature that clients need for `sensors` and `slow_channels`.
 SEVERAL_SENSORS: Final = "several_sensors"
+#: The features for `ahead`, and for `label_at="end"`.
+FORECASTS: Final = "forecasts"
+LABEL_AT_END: Final = "label_at_end"
+WEEK: Final = 7 * SECONDS["d"]
 
 
 class Windows(InputSettings):
@@ -29,16 +34,19 @@ class Windows(InputSettings):
         channels: the names of the columns that the model gets.
         rate: samples in a second. A log with another rate is resampled.
         length: the samples of a window.
-        hop: the samples from the start of one window to that of the next.
-        time_column: the name of the clock. With None, the rows count as evenly spaced.
+        hop: the samples from the start of one window to that of the next. A forecast uses it only to train and test.
+        time_column: the name of the clock, for a forecast also as in `Date+Time`. With None, the rows count as evenly spaced.
         time_unit: the usual unit of times that are numbers.
-        max_gap: the longest step between two readings, in samples, that is interpolated. No window spans a longer one.
+        max_gap: the longest step between two readings, in samples, that is filled. No window spans a longer one.
         missing: further texts that stand for a missing value.
         decimal: the decimal mark of the training data.
         day_first: the order of dates such as `01/02/2024`.
         sensors: the sensors that have a file or rows of their own. Their channels are called `SENSOR.COLUMN`.
         sensor_column: the column that names a row's sensor, if they share a file.
         slow_channels: the seconds for which a reading stays valid, for each channel that is too slow to be interpolated.
+        label_at: which of a window's numbers is its label: their mean, or the one at its end.
+        ahead: for a forecast, the samples from a window's last one to the reading of the first channel that is its label.
+        has_calendar: whether a forecast's windows have a further, last channel with the hours since Monday began.
     """
 
     kind: ClassVar[str] = "logs"
@@ -59,6 +67,9 @@ class Windows(InputSettings):
     sensors: tuple[str, ...] = Field(default=(), exclude_if=lambda sensors: not sensors)
     sensor_column: str = Field(default=SENSOR_COLUMN, exclude_if=lambda name: name == SENSOR_COLUMN)
     slow_channels: dict[str, PositiveFloat] = Field(default={}, exclude_if=lambda channels: not channels)
+    label_at: Literal["mean", "end"] = Field(default="mean", exclude_if=lambda place: place == "mean")
+    ahead: int = Field(default=0, ge=0, le=limits.MAX_WINDOW_SAMPLES, exclude_if=lambda ahead: not ahead)
+    has_calendar: bool = Field(default=False, exclude_if=lambda has_calendar: not has_calendar)
 
     @model_validator(mode="after")
     def _check_fields(self) -> Self:
@@ -68,6 +79,10 @@ class Windows(InputSettings):
             raise ValueError("expected each of the channels once, and the time_column not among them")
         if unknown := [name for name in self.slow_channels if name not in self.channels]:
             raise ValueError(f"slow_channels has {listed(unknown)}: expected only some of the channels")
+        if self.has_calendar and not (self.ahead and self.time_column):
+            raise ValueError("has_calendar is for forecasts from dates: expected ahead and a time_column, too")
+        if self.ahead and (self.slow_channels or self.label_at != "mean"):
+            raise ValueError("slow_channels and label_at have no effect on a forecast: remove them, or ahead")
         for sensor in self.sensors:
             if not any(name.startswith(f"{sensor}.") for name in self.channels):
                 raise ValueError(f"the sensor {sensor} has no channel: expected one such as {sensor}.x, or remove it")
@@ -81,31 +96,76 @@ class Windows(InputSettings):
         """Whether a row may have only some of the channels, because several sensors make the log."""
         return bool(self.sensors or self.slow_channels)
 
+    @property
+    def is_forecast(self) -> bool:
+        """Whether a window's label is a later reading of its first channel."""
+        return self.ahead > 0
+
+    @property
+    def answer_hop(self) -> int:
+        """The samples from one prediction to the next."""
+        return 1 if self.is_forecast else self.hop
+
+    def count_samples(self, season: float) -> int:
+        """Return the samples in a season of so many seconds; 0 unless it has several, and fits into a window."""
+        samples = round(season * self.rate)
+        return samples if 1 < samples <= self.length else 0
+
+    def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
+        """Return each channel's last value; for a forecast that of the first, and its latest at the same time of a day and a week."""
+        if not self.is_forecast:
+            return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
+        answers = {"the last value": x[:, -1, 0]}
+        for noun, season in (("day", SECONDS["d"]), ("week", WEEK)):
+            if samples := self.count_samples(season):
+                seasons = math.ceil(self.ahead / samples)
+                distance = f"a {noun}" if seasons == 1 else f"{seasons} {noun}s"
+                answers[f"the same time {distance} before"] = x[:, self.ahead - seasons * samples - 1, 0]
+        return answers
+
+    def estimate_times(self, x: "Array", /) -> "Array | None":
+        """Return the seconds from a forecast's first window to each. Only a calendar shows gaps, and only their part of a week."""
+        import numpy as np
+
+        if not self.is_forecast:
+            return None
+        if not self.has_calendar or self.hop / self.rate >= WEEK:
+            return np.arange(len(x)) * self.hop / self.rate
+        seconds = x[:, -1, -1].astype(float) * SECONDS["h"]
+        return np.cumsum(np.diff(seconds, prepend=seconds[:1]) % WEEK)
+
     def list_features(self) -> tuple[str, ...]:
-        """Return the feature for several sensors, if the settings need it."""
-        return (SEVERAL_SENSORS,) if self.joins_sensors else ()
+        """Return the features of those settings that the first clients for logs lack."""
+        needed = {
+            SEVERAL_SENSORS: self.joins_sensors,
+            FORECASTS: self.is_forecast,
+            LABEL_AT_END: self.label_at == "end",
+        }
+        return tuple(name for name, is_needed in needed.items() if is_needed)
 
     def list_columns(self) -> tuple[str, ...]:
         """Return the columns by which the header of a log is recognised."""
         return (*self.channels, self.sensor_column) if self.sensors else self.channels
 
     def count_repeats(self) -> float:
-        """Return in how many windows a sample is."""
+        """Return in how many windows a sample is. Each of a forecast's has a label of its own, and only their horizons overlap."""
+        if self.is_forecast:
+            return 1 + math.sqrt(self.ahead / self.hop) / 2
         return max(1, self.length / self.hop)
 
     @property
     def shape(self) -> tuple[int, int]:
         """The shape of a window."""
-        return self.length, len(self.channels)
+        return self.length, len(self.channels) + self.has_calendar
 
     def describe_encoding(self) -> dict[str, Any]:
         """Return the settings that decide which windows a log gives."""
-        further = self.model_dump(mode="json", include={"hop", "max_gap", "missing", "slow_channels"})
+        further = self.model_dump(mode="json", include={"hop", "max_gap", "missing", "slow_channels", "label_at"})
         return self.describe_meaning() | further
 
     def describe_meaning(self) -> dict[str, Any]:
         """Return the settings that give a window's numbers their meaning."""
-        return self.model_dump(mode="json", include={"channels", "rate", "length"})
+        return self.model_dump(mode="json", include={"channels", "rate", "length", "ahead", "has_calendar"})
 
     def name_protected(self) -> str:
         """Return the noun for an example."""
@@ -130,8 +190,11 @@ class Windows(InputSettings):
 
     def describe(self) -> str:
         """Describe the windows, to follow "takes"."""
-        seconds = f"{self.length / self.rate:g} s every {self.hop / self.rate:g} s"
-        return f"windows of {seconds} at {self.rate:g} Hz ({', '.join(self.channels)})"
+        window, hop, ahead = (describe_duration(one / self.rate) for one in (self.length, self.answer_hop, self.ahead))
+        channels = ", ".join(self.channels)
+        if self.is_forecast:
+            return f"the last {window} of a log with a row every {hop} ({channels}), to forecast {ahead} ahead"
+        return f"windows of {window} every {hop} at {self.rate:g} Hz ({channels})"
 
     def describe_instance(self, _interface: ModelInterface, /) -> str:
         """Describe a log by its columns."""
@@ -139,14 +202,22 @@ class Windows(InputSettings):
 
     def make_example(self) -> dict[str, Any]:
         """Return one row of a log."""
-        return dict.fromkeys(filter(None, (self.time_column, *self.channels)), 0)
+        row: dict[str, Any] = dict.fromkeys(filter(None, (self.time_column, *self.channels)), 0)
+        if self.has_calendar and self.time_column:
+            row[self.time_column] = "2024-12-31 14:00"
+        return row
 
     def convert_examples(self, stored: Self, x: "Array", /) -> "Array | None":
         """Pick its channels by name from stored windows of the same rate and length; None if that is impossible."""
         places = {plain(name): at for at, name in enumerate(stored.channels)}
         if (stored.rate, stored.length) != (self.rate, self.length) or self._list_new_channels(stored):
             return None
-        return x if stored.channels == self.channels else x[..., [places[plain(name)] for name in self.channels]]
+        if (stored.ahead, stored.has_calendar) != (self.ahead, self.has_calendar):
+            return None
+        chosen = [places[plain(name)] for name in self.channels]
+        if self.has_calendar:
+            chosen.append(-1)
+        return x if stored.channels == self.channels else x[..., chosen]
 
     def list_refusals(self, old: Self, /) -> list[str]:
         """Return what logs for the old settings may lack now. Another rate is resampled, but a log without times cannot show it."""
@@ -154,12 +225,13 @@ class Windows(InputSettings):
         lost = [text for text in old.missing if text not in self.missing]
         needs = {
             f"needs new channels ({listed(added)})": added,
-            f"needs at least {seconds:g} s of a log": round(seconds - old.length / old.rate, 9) > 0,
+            f"needs at least {describe_duration(seconds)} of a log": round(seconds - old.length / old.rate, 9) > 0,
             f"needs times in the column {self.time_column}": self.time_column
             and plain(self.time_column) != plain(old.time_column or ""),
             f"needs the rate of a log that is not at {self.rate:g} Hz": not self.time_column
             and (old.time_column or old.rate != self.rate),
             f"needs readings at most {self.max_gap / self.rate:g} s apart": self.rate > self.max_gap * old.rate,
+            "needs times that are dates": self.has_calendar and not old.has_calendar,
             f"no longer reads {listed(lost)} as a gap": lost,
         }
         return [phrase for phrase, applies in needs.items() if applies]
@@ -178,6 +250,7 @@ LOGS: Final = InputKind(
                 *(name for name in CSV.options if name not in ONLY_FOR_ROWS),
                 "window",
                 "hop",
+                "ahead",
                 "rate",
                 "time_column",
                 "sensors",
@@ -186,12 +259,12 @@ LOGS: Final = InputKind(
             policy_settings=(*CSV.policy_settings, "rate", "time_column", "labels_from"),
         ),
     ),
-    chosen_by="window",
+    chosen_by=("window", "ahead"),
     endings=ENDINGS,
     media_types=("text/csv",),
     can_be_followed=True,
     has_summaries=True,
-    features=(SEVERAL_SENSORS,),
+    features=(SEVERAL_SENSORS, FORECASTS, LABEL_AT_END),
     noun="logs",
     reading_options=(*READING, "rate", "time_column"),
 )

@@ -14,7 +14,7 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
 
     Each sensor also gets the root mean square of its axes' length, which stays the same if it is turned.
     """
-    channels = np.moveaxis(x, -1, 0).astype(float, order="C")
+    channels = np.moveaxis(x[..., : len(settings.channels)], -1, 0).astype(float, order="C")
     deviations = take_log(channels.std(-1))
     roughness = take_log(np.abs(np.diff(channels)).mean(-1)) - deviations
     summaries = {

@@ -51,6 +51,7 @@ class DataMethods:
         text_column: Sequence[str] | str | None = None,
         window: str | None = None,
         hop: str | None = None,
+        ahead: str | None = None,
         rate: str | float | None = None,
         time_column: str | None = None,
         sensors: Sequence[str] | str | None = None,
@@ -84,6 +85,7 @@ class DataMethods:
         tables["input_options"] = {
             "window": window,
             "hop": hop,
+            "ahead": ahead,
             "rate": rate,
             "time_column": time_column,
             "sensors": sensors,

@@ -99,6 +99,7 @@ def simulate(
     text_column: Sequence[str] | str | None = None,
     window: str | None = None,
     hop: str | None = None,
+    ahead: str | None = None,
     rate: str | float | None = None,
     time_column: str | None = None,
     sensors: Sequence[str] | str | None = None,
@@ -136,8 +137,9 @@ def simulate(
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
         client_column: A table's column with the client of each row.
         text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.
-        window: For a new task from logs or sound: the length of an example, such as `"2.56s"`.
-        hop: The time from one window to the next. Default: half a window.
+        window: For a new task from logs or sound: the length of an example, such as `"2.56s"` or `"30rows"`.
+        hop: The time from one window to the next. Default: half a window, and less for a forecast.
+        ahead: For a new task from logs: forecast the label column this far ahead, such as `"1h"`.
         rate: The rows per second of logs without times. A new task resamples other logs to it.
         time_column: The column with the times of logs. Default: detected.
         sensors: For a new task: the sensors that make one log, as its files or a column name them. Default: detected.
@@ -206,6 +208,7 @@ def simulate(
         input_options={
             "window": window,
             "hop": hop,
+            "ahead": ahead,
             "rate": rate,
             "time_column": time_column,
             "sensors": sensors,

@@ -129,7 +129,7 @@ def _choose_growth(data: TaskData, note: Callable[[str], None]) -> Growth:
         raise UsageError(
             "expected data with --csv, --images, --audio or --npz, or only --classes, --categories, --bounds and --text-column"
         )
-    if fixed := [name for name in ("window", "hop") if name in options.given()]:
+    if fixed := [name for name in ("window", "hop", "ahead") if name in options.given()]:
         note(f"An update does not apply {' or '.join(map(flag, fixed))}: the task keeps its `input_kind`.")
     found = data.find_growth() if has_data else Growth()
     inputs = own.names if (own := columns_of(task)) else ()

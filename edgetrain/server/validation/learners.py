@@ -10,6 +10,8 @@ from edgetrain.errors import InvalidRunInput
 def advise_network(spec: TaskSpec) -> str:
     """Return how to get a task that can have differential privacy, in place of this one with a learner."""
     name = f"{spec.task[:50]}_private"
+    if spec.learner is not None and spec.learner.settings.get("is_relative"):
+        return "train without noise, which forecasts do not offer; --secure-aggregation hides each client's sums"
     if spec.is_standalone:
         command = f"`edgetrain tasks new {name} --label-column NAME --classes A,B --bounds COLUMN=LOW:HIGH`"
         if spec.kind == "regression":

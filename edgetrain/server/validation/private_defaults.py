@@ -8,6 +8,7 @@ from edgetrain.contracts.learners import RescaledLinear
 from edgetrain.contracts.scaling import Scaling
 from edgetrain.contracts.tasks import TABLE_COLUMNS
 from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.privacy.example_settings import find_task_obstacle
 from edgetrain.server.validation.run_options import FLAGS
 
 #: A run has at least this many rounds for each that scales, so that scaling takes a small share of a short run's budget, too.
@@ -30,11 +31,14 @@ def replace_linear(spec: TaskSpec) -> TaskSpec:
     """Return the spec as a run with `example_privacy` sees it: `Linear` gives way to a `dp_sgd`, and any other task stays as it is.
 
     Raises:
-        InvalidRunInput: nothing says how large the numbers are that `Linear` would solve for.
+        InvalidRunInput: nothing says how large the numbers are that `Linear` would solve for, or they are forecasts.
     """
     if spec.learner is None or (dp_sgd := find_dp_sgd(spec)) is None or spec.is_standalone:
         return spec
-    label_scale = _find_label_scale(spec, RescaledLinear.model_validate(spec.learner.settings))
+    linear = RescaledLinear.model_validate(spec.learner.settings)
+    if linear.is_relative and (obstacle := find_task_obstacle(spec)) is not None:
+        raise InvalidRunInput(obstacle)
+    label_scale = _find_label_scale(spec, linear)
     start = f"task {spec.task!r} cannot learn with example_privacy"
     if spec.kind == "regression" and label_scale is None:
         raise InvalidRunInput(

@@ -9,6 +9,7 @@ from edgetrain import limits
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.learners import Linear, RescaledLinear
 from edgetrain.errors import TaskInvalid
+from edgetrain.federated.learners.linear.relative import REFERENCES, compute_forecast
 from edgetrain.federated.learners.registry import add_learner
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.declarations import find_settings
@@ -30,6 +31,8 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
         TaskInvalid: the head is not one linear layer, or the task has settings without an effect.
     """
     settings = complete_settings(cast("Linear", task.learner), find_settings(spec))
+    if is_relative := _gives_relative_forecast(spec, head):
+        settings = RescaledLinear(**dict(settings), is_relative=True)
     solved, remarks = add_learner(spec, settings), []
     unused = _list_gradient_settings(task)
     if unused and GENERATED in (sys.modules[type(task).__module__].__doc__ or ""):
@@ -49,7 +52,7 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
         remarks.append("the task's loss is only measured: Linear does not minimise it")
     if spec.seen.size > limits.MAX_SOLVED_FEATURES:
         remarks.append(f"Linear projects the {spec.seen.size:,} features to {limits.MAX_SOLVED_FEATURES:,}")
-    if (rescaled := _measure_rescaling(spec, head)) != RescaledLinear():
+    if not is_relative and (rescaled := _measure_rescaling(spec, head)) != RescaledLinear():
         solved = add_learner(spec, rescaled.model_copy(update=dict(settings)))
     defaults = spec.run_defaults and spec.run_defaults.model_copy(update=ONE_ROUND)
     return solved.model_copy(update={"run_defaults": defaults}), remarks
@@ -74,6 +77,19 @@ def _list_gradient_settings(task: Task) -> list[str]:
     if task.training_defaults is not None:
         unused.append("`training_defaults`")
     return unused
+
+
+def _gives_relative_forecast(spec: TaskSpec, head: Any) -> bool:
+    """Return whether the head turns its layer's output into a forecast as that of `backbones.forecast` does."""
+    features = spec.seen.size - REFERENCES
+    if spec.kind != "regression" or [one.shape for one in spec.weights] != [(features, 1), (1,)]:
+        return False
+    rng = np.random.default_rng(0)
+    x = rng.normal(size=(16, *spec.seen.shape)).astype(np.float32)
+    kernel = rng.normal(size=(features, 1)).astype(np.float32)
+    answer = head.stateless_call([kernel, np.ones(1, np.float32)], head.non_trainable_variables, x, training=False)[0]
+    inputs, usual_change, last = np.hsplit(x.reshape(len(x), -1), [features, features + 1])
+    return np.allclose(answer, compute_forecast(inputs @ kernel + 1, usual_change, last), rtol=1e-3, atol=1e-2)
 
 
 def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:

@@ -21,9 +21,11 @@ KERNELS, TAPS, MAX_MIXED_CHANNELS = 256, 9, 3
 #: The share of kernels that see a channel's level, such as gravity, and the range of the other kernels' thresholds.
 WITH_LEVEL: Final = 0.25
 THRESHOLDS: Final = (0.03, 2.0)
+#: The random mixtures of the channels' levels and slopes.
+MIXTURES: Final = 256
 
 
-def build_network(length: int, means: Sequence[float], deviations: Sequence[float]) -> Model:
+def build_network(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: bool = False) -> Model:
     """Return the frozen network from [length, channels] to features, which are about as large as 1."""
     window = Input((length, len(means)))
     # Keras's Normalization would take a deviation below 1e-7 for that number.
@@ -32,6 +34,8 @@ def build_network(length: int, means: Sequence[float], deviations: Sequence[floa
     level = ops.mean(x, 1, keepdims=True)
     change = ops.transpose(x - level, (0, 2, 1))
     parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
+    if trends:
+        parts += _compute_trends(level, change)
     model = Model(window, layers.Concatenate()([layers.Flatten()(part) for part in parts]), name="motion")
     model.trainable = False
     return model
@@ -47,6 +51,16 @@ def _compute_statistics(change: Any) -> list[Any]:
     return [*moments, *(ops.mean(unit[:, apart:] * unit[:, :-apart], 2) for apart in distances)]
 
 
+def _compute_trends(level: Any, change: Any) -> list[Any]:
+    """Return the rise of each channel's straight line over the window, and saturating random mixtures of levels and rises."""
+    ramp = np.linspace(-0.5, 0.5, change.shape[2])[:, None]
+    rise = apply_fixed(layers.Dense(1, use_bias=False), change, ramp / np.square(ramp).sum())
+    lines = layers.Concatenate()([layers.Flatten()(level), layers.Flatten()(rise)])
+    draws = np.random.RandomState(np.random.MT19937(1))
+    kernel = draws.randn(lines.shape[1], MIXTURES) / np.sqrt(lines.shape[1])
+    return [rise, apply_fixed(layers.Dense(MIXTURES, activation="tanh"), lines, kernel, draws.randn(MIXTURES) / 2)]
+
+
 def _compute_spectra(change: Any) -> list[Any]:
     """Return the logarithms of each channel's energy in some bands, averaged over overlapping frames (Welch's method)."""
     x, spectra = layers.Reshape((*change.shape[1:], 1))(change), []
@@ -59,11 +73,11 @@ def _compute_spectra(change: Any) -> list[Any]:
         bands = np.tile((bins[:, None] >= edges[:-1]) & (bins[:, None] < edges[1:]), (2, 1))
         rest = x.shape[2] - size
         stride = rest // -(-2 * rest // size) if rest else 1  # so that the frames reach the window's end
-        waves = _apply_fixed(
+        waves = apply_fixed(
             layers.Conv2D(2 * len(bins), (1, size), (1, stride), use_bias=False), x, fourier[None, :, None]
         )
         power = ops.mean(waves * waves, 2, keepdims=True)  # without the axis, the converter to ONNX confuses the others
-        energy = _apply_fixed(layers.Dense(len(edges) - 1, use_bias=False), power, bands)
+        energy = apply_fixed(layers.Dense(len(edges) - 1, use_bias=False), power, bands)
         spectra.append(ops.log(energy + 1e-5) / 4 + 2)
         if x.shape[2] < 2 * FRAME:
             return spectra
@@ -84,14 +98,14 @@ def _apply_kernels(x: Any) -> list[Any]:
         kernel /= np.sqrt(np.square(kernel).sum((0, 1)))
         threshold = np.where(has_level, draws.randn(count), np.exp(draws.uniform(low, high, count)))
         slope = 2 / np.where(has_level, 1, threshold)  # a ramp in place of a step, so that rounding flips nothing
-        above = _apply_fixed(
+        above = apply_fixed(
             layers.Conv1D(count, taps, dilation_rate=dilation), x, kernel * slope, 0.5 - threshold * slope
         )
         shares.append(2 * layers.GlobalAveragePooling1D()(layers.ReLU(max_value=1.0)(above)) - 0.5)
     return shares
 
 
-def _apply_fixed(layer: Any, x: Any, *weights: Array) -> Any:
+def apply_fixed(layer: Any, x: Any, *weights: Array) -> Any:
     """Apply a layer that has these weights."""
     output = layer(x)
     layer.set_weights([one.astype(np.float32) for one in weights])

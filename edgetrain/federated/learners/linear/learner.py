@@ -16,6 +16,7 @@ from edgetrain.federated.learners.base import Batch, BatchSums, Learner, Model, 
 from edgetrain.federated.learners.linear.algebra import multiply
 from edgetrain.federated.learners.linear.fitting import calibrate, fit_ridge
 from edgetrain.federated.learners.linear.products import MAX_LIMB, add_products, compute_range, read_sums, split_digits
+from edgetrain.federated.learners.linear.relative import REFERENCES, compute_targets
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, to_float32
 
 #: Labels and a few features, which may be a table's raw columns, get twice the digits of a backbone's many features.
@@ -33,9 +34,10 @@ class LinearLearner(Learner):
     max_term, rounds, max_rounds = MAX_LIMB, 1, 1
 
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
-        _check_task(spec)
         self._spec, self._settings = spec, RescaledLinear.model_validate(settings)
-        features, targets = spec.seen.size, len(spec.labels)
+        features = spec.seen.size - REFERENCES if self._settings.is_relative else spec.seen.size
+        targets = len(spec.labels)
+        _check_task(spec, features)
         self._width = width = min(features, limits.MAX_SOLVED_FEATURES)
         self._signs = np.where(draw_uniform(Step(0, 0), "signs", features) < 1 / 2, -1.0, 1.0)
         self._digits = LONG if width <= MAX_LONG_FEATURES else SHORT
@@ -56,14 +58,19 @@ class LinearLearner(Learner):
         sums, lower = np.zeros(self.sums, np.int64), np.tri(self._width, dtype=bool)
         of_features, of_both, of_labels = self._split_parts(sums)
         weights = self._find_sample_weights(batch)[:, None]
-        features = self._fold(batch.x.reshape(len(weights), -1)) * np.sqrt(weights)
+        inputs = batch.x.reshape(len(weights), -1)
+        outputs: Array = batch.y.reshape(len(weights), -1)
+        if self._settings.is_relative:
+            outputs, has_target = compute_targets(inputs, outputs)
+            weights = weights * has_target
+        features = self._fold(inputs[:, : len(self._signs)]) * np.sqrt(weights)
         _check_range(weights, LONG, "sample weights", "bring them closer to 1")
         _check_range(features, self._digits, "features", "put a Rescaling or a Normalization before the last layer")
-        _check_range(batch.y.reshape(len(weights), -1) * np.sqrt(weights), LONG, "labels", "give them another unit")
+        _check_range(outputs * np.sqrt(weights), LONG, "labels", "give them another unit")
         for first in range(0, len(weights), ROWS_AT_ONCE):
             rows = slice(first, first + ROWS_AT_ONCE)
             roots = np.sqrt(weights[rows])
-            labels = batch.y[rows].reshape(len(roots), -1)
+            labels = outputs[rows]
             is_class = self._spec.kind == "classification"
             targets = roots * (labels == np.arange(len(self._spec.labels)) if is_class else labels)
             x, y = split_digits(features[rows], self._digits), split_digits(np.hstack([roots, targets]), LONG)
@@ -137,8 +144,9 @@ class LinearLearner(Learner):
         return kernel, bias - multiply(centre, kernel)[0]
 
 
-def _check_task(spec: TaskSpec) -> None:
-    start, features, shapes = f"task {spec.task!r}: Linear", spec.seen.size, [one.shape for one in spec.weights]
+def _check_task(spec: TaskSpec, features: int) -> None:
+    start = f"task {spec.task!r}: Linear"
+    shapes = [one.shape for one in spec.weights]
     if spec.kind == "detection" or spec.steps or spec.masked:
         raise TaskInvalid(f"{start} needs one answer for each example, without boxes, steps or masks: remove `learner`")
     outputs = {len(spec.labels)}

@@ -150,5 +150,5 @@ def test_logs_are_cut_once_although_their_clients_are_listed_first(tmp_path, mon
     write_log(tmp_path / "one.csv", ["sit"] * 40)
     source = open_logs(tmp_path)
     assert source.list_clients() == {"one"}
-    monkeypatch.setattr("edgetrain.datasets.logs.source.cut_labelled", None)
+    monkeypatch.setattr("edgetrain.datasets.logs.window_source.cut_labelled", None)
     assert collect_rows(source, held_out=False) == {*range(40)}

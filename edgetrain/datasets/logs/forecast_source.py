@@ -1,0 +1,128 @@
+"""Import logs for a forecast: a window's label is a later reading of the same log."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.spool import JoinedRows, Spool
+from edgetrain.common.text.durations import describe_duration
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import DataIndex
+from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
+from edgetrain.datasets.logs.forecasts import Series, cut_examples, join_series, split_by_time
+from edgetrain.datasets.logs.window_source import WITHOUT_WINDOW, LogSource, WindowBatch
+from edgetrain.datasets.sources import checked_examples
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.reader import explain_no_window
+from edgetrain.inputs.logs.rows import RowParser
+
+#: The default share of a client's windows that test.
+TEST_SHARE: Final = 0.2
+SEPARATE: Final = "Clients whose logs cover the same period, and count as a series each"
+
+
+class _Log(NamedTuple):
+    """A log with what messages call it. `origin` is the file or folder of its client."""
+
+    series: Series
+    where: str
+    name: str
+    origin: str
+    file: Path | None
+    is_dated: bool
+
+
+class ForecastSource(LogSource):
+    """Logs without labels. A client's files with dates continue each other, so that there may be one for each day."""
+
+    def choose_default_test(self, earlier: DataIndex | None) -> None:
+        """Keep the test on each client's latest period."""
+
+    def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
+        """Yield all windows. Logs without dates are placed in time one after the other."""
+        settings = self._settings
+        spool = Spool()
+        cut = Counter[str]()
+        lack = ""
+        self.origins = {"train": [], "test": []}
+        for (client, person), logs in self._read_logs(remarks).items():
+            for log in _join_logs(client, logs, remarks):
+                counts = Counter[str]()
+                before = cut[client]
+                rows = min(len(log.series.seconds), int(np.abs(np.diff(log.series.seconds)).sum() * settings.rate))
+                self._check_size(client, rows // settings.hop + (before if self.has_owners else cut.total()))
+                for windows, labels, ends in cut_examples(settings, log.series, counts):
+                    x, y = checked_examples(self._task, f"client {client}", windows, labels)
+                    times = ends if log.is_dated else (cut[client] + np.arange(len(x))) * settings.hop / settings.rate
+                    cut[client] += len(x)
+                    yield WindowBatch(client, person, log.file, spool.put(x), y, times=times)
+                if cut[client] == before:
+                    remarks.name(WITHOUT_WINDOW, log.name)
+                    lack = lack or self._explain_lack(log, counts)
+                elif self._tables.options.owner:
+                    self.origins["train"].append((log.origin, cut[client] - before))
+                for remark, count in (+counts).items():
+                    remarks.add(remark, log.name, count)
+        if lack and not cut.total():
+            raise DataFileInvalid(lack)
+
+    def _explain_lack(self, log: _Log, counts: Counter[str]) -> str:
+        horizon = describe_duration(self._settings.ahead / self._settings.rate)
+        further = f", and a reading {horizon} later; or a task with a shorter window"
+        return explain_no_window(log.where, self._settings, log.series.seconds, counts, further)
+
+    def _read_logs(self, remarks: Remarks) -> dict[tuple[str, int], list[_Log]]:
+        """Return the logs of each client and person."""
+        tables = self._tables
+        logs = defaultdict[tuple[str, int], list[_Log]](list)
+        first_files: dict[str, str] = {}
+        for owner, table in tables.read(self._form.adapt_reading(tables.options.reading), remarks):
+            counts = Counter[str]()
+            for client, person, log in self._split_logs(owner, table):
+                parser = RowParser(self._settings, counts, self._rate, self._time_column)
+                seconds, rows = parser.order_whole(log)
+                self._note_unused(log, parser, ())
+                if len(rows):
+                    values = np.concatenate([piece for _, piece in parser.read_values(log, rows)])
+                    series = Series(parser.convert_to_utc(seconds), values)
+                    name = table.name if client == owner else client
+                    origin = tables.find_origin(table)
+                    logs[client, person].append(
+                        _Log(series, log.where, name, origin, tables.last_file, parser.is_dated)
+                    )
+            self._add_remarks(table, counts, first_files, remarks)
+        return logs
+
+    def _choose_sides(
+        self,
+        client: str,  # noqa: ARG002 (only the times decide)
+        batches: list[WindowBatch],
+        x: JoinedRows,  # noqa: ARG002
+        persons: Array | None,  # noqa: ARG002
+        remarks: Remarks,  # noqa: ARG002
+    ) -> tuple[Array, Array]:
+        """Return which windows train, and which are the latest."""
+        is_default = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.together
+        share = TEST_SHARE if is_default else self._hold_out.share
+        return split_by_time(self._settings, np.concatenate([one.times for one in batches]), share)
+
+
+def _join_logs(client: str, logs: list[_Log], remarks: Remarks) -> Iterator[_Log]:
+    """Yield a client's logs: as one if they continue each other, or else as one for each folder in which they do."""
+    folders = defaultdict[Path | None, list[_Log]](list)
+    for log in logs:
+        folders[log.file and log.file.parent].append(log)
+    if len(logs) == 1 or not all(log.is_dated for log in logs):
+        yield from logs
+    elif (series := join_series([log.series for log in logs])) is not None:
+        yield logs[0]._replace(series=series, name=client, where=f"the series that includes {logs[0].where}")
+    elif len(folders) > 1:
+        for own in folders.values():
+            yield from _join_logs(client, own, remarks)
+    else:
+        remarks.name(SEPARATE, client)
+        yield from logs

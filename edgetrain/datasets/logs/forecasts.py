@@ -1,0 +1,84 @@
+"""Make a forecast's examples from logs without labels, and choose the latest ones for the test."""
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.logs.forecast_cutter import NEAR, ForecastCutter, find_readings, mark_new_readings, mark_restarts
+from edgetrain.inputs.logs.ordering import RESTARTS
+from edgetrain.inputs.logs.reader import BATCH_NUMBERS
+from edgetrain.inputs.logs.spec import Windows
+
+#: Files of one series may overlap by this many readings that differ, as when an export ends with an incomplete one.
+MAX_CONFLICTS: Final = 2
+
+
+class Series(NamedTuple):
+    """The ordered rows of a log: `seconds` [n], and `values` [n, channels]."""
+
+    seconds: Array
+    values: Array
+
+
+def join_series(parts: Sequence[Series]) -> Series | None:
+    """Return logs with dates as one, or None if they have different readings for the same period, as two meters do."""
+    first, *others = sorted(parts, key=lambda part: part.seconds[0])
+    joined = [first]
+    latest = first
+    for part in others:
+        is_later = part.seconds > latest.seconds[-1]
+        places = np.minimum(np.searchsorted(latest.seconds, part.seconds[~is_later]), len(latest.seconds) - 1)
+        if (np.abs(latest.values[places, 0] - part.values[~is_later, 0]) > 0).sum() > MAX_CONFLICTS:
+            return None
+        if is_later.any():
+            joined.append(Series(part.seconds[is_later], part.values[is_later]))
+            latest = part
+    return Series(*map(np.concatenate, zip(*joined, strict=True)))
+
+
+def cut_examples(settings: Windows, series: Series, counts: Counter[str]) -> Iterator[tuple[Array, Array, Array]]:
+    """Yield batches of windows, their labels [n, 1] and the seconds at which they end. Add what was irregular to `counts`."""
+    restarts = np.flatnonzero(mark_restarts(settings, series.seconds))
+    counts[RESTARTS] += len(restarts)
+    size = settings.hop * (BATCH_NUMBERS // math.prod(settings.shape) + 1)
+    for begin, end in pairwise([0, *restarts.tolist(), len(series.seconds)]):
+        seconds = series.seconds[begin:end]
+        values = series.values[begin:end]
+        rows, labels = _find_labels(settings, seconds, values[:, 0])
+        ends = seconds[rows]
+        is_wanted = np.zeros(len(seconds), np.bool_)
+        is_wanted[rows] = True
+        cutter = ForecastCutter(settings)
+        for first in range(0, len(seconds), size):
+            piece = slice(first, first + size)
+            if len(cut := cutter.feed(seconds[piece], values[piece], is_wanted[piece])):
+                yield cut.x, labels[np.searchsorted(ends, cut.ends), None], cut.ends
+        counts.update(cutter.counts)
+
+
+def _find_labels(settings: Windows, seconds: Array, readings: Array) -> tuple[Array, Array]:
+    """Return one row in each hop for which the later reading exists, and these readings. None is made up to fill a gap."""
+    step = 1 / settings.rate
+    rows = np.flatnonzero(mark_new_readings(seconds, readings))
+    times = seconds[rows]
+    wanted = times + settings.ahead * step
+    later = find_readings(times, wanted, step, len(times) - 1)
+    labelled = np.flatnonzero(np.abs(times[later] - wanted) < NEAR * step)
+    hops = ((times[labelled] - times[:1]) / step + NEAR) // settings.hop
+    chosen = labelled[np.diff(hops, prepend=-1) > 0]
+    return rows[chosen], readings[rows[later[chosen]]]
+
+
+def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, Array]:
+    """Return which windows train, and which test: the latest `share`. No training label is later than a test window's end."""
+    count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)
+    first = np.sort(ends)[-count] if count else np.inf
+    trained = ends + (settings.ahead - NEAR) / settings.rate < first
+    if not trained.any():
+        return ~trained, trained
+    return trained, ends >= first

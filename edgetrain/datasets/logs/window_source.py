@@ -1,0 +1,397 @@
+"""Import logs: each window is an example."""
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import asdict, replace
+from functools import cached_property
+from itertools import groupby
+from pathlib import Path
+from typing import Any, ClassVar, Final, NamedTuple
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.memory import usable_memory
+from edgetrain.common.spool import JoinedRows, Spool, SpooledArray
+from edgetrain.common.text.classes import Classes, note_other_classes
+from edgetrain.common.text.durations import describe_duration
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.option_words import option
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.client_parts import repeat_files, take_rows
+from edgetrain.datasets.holdout.known_sides import UNKNOWN
+from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
+from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.labels.choosing import advise_label_places
+from edgetrain.datasets.logs.comparing import LogComparison
+from edgetrain.datasets.logs.files import Logs
+from edgetrain.datasets.logs.labelled import (
+    LabelledWindows,
+    choose_last,
+    cut_labelled,
+    estimate_windows,
+    find_block_starts,
+    find_overlapping,
+    share_labels,
+)
+from edgetrain.datasets.owners import client_id, client_ids, divide_rows
+from edgetrain.datasets.sources import ClientPart, checked_examples
+from edgetrain.datasets.tables.contradictions import check_columns
+from edgetrain.datasets.tables.rows import group_rows
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.declarations import require_settings
+from edgetrain.inputs.logs.ordering import COPIES, ClockStandsStill
+from edgetrain.inputs.logs.reader import explain_no_window
+from edgetrain.inputs.logs.rows import RowParser
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.logs.units import parse_length, parse_rate
+from edgetrain.inputs.tables.columns import Columns, Number
+from edgetrain.inputs.tables.examples import SKIPPED_COLUMN, Form, note_unused
+from edgetrain.inputs.tables.labels import WITHOUT_LABEL, label_remedy, skip_new_classes
+from edgetrain.inputs.tables.persons import person_keys
+from edgetrain.inputs.tables.table import Table
+from edgetrain.tasks.base import Task, advise_generating
+from edgetrain.tasks.example_identity import hash_rows
+
+BESIDE_TEST: Final = "Skipped windows that share rows with a test window"
+WITHOUT_WINDOW: Final = "Skipped, because they have no whole window with a label"
+WITH_ONE_LABEL: Final = ", with one label; or a task with a shorter window"
+
+
+class WindowBatch(NamedTuple):
+    """Consecutive windows of a client's log.
+
+    Those of labelled logs have `overlaps`, and the `sides` that their rows had with other input settings. Forecasts have `times`.
+    """
+
+    client: str
+    person: int
+    file: Path | None
+    x: Array | SpooledArray
+    y: Array
+    overlaps: Array = np.empty(0)
+    sides: Array = np.empty(0)
+    is_test: bool = False
+    times: Array = np.empty(0)
+
+
+class LogSource(RecordingSource):
+    """Labelled logs. A file is one log, or one for each client or person that it names."""
+
+    kind: ClassVar[str] = "csv"
+
+    def __init__(
+        self,
+        task: Task,
+        tables: Logs,
+        hold_out: HoldOut,
+        given: Mapping[str, str],
+        *,
+        skips_new_classes: bool = False,
+    ) -> None:
+        """`given` are the options for logs. Raises `UsageError` if they contradict the task."""
+        settings, options = require_settings(task, Windows), tables.options
+        self._task, self._tables, self._hold_out, self._settings = task, tables, hold_out, settings
+        self._rate, self._time_column = parse_rate(given.get("rate")), given.get("time_column")
+        self._has_classes = task.kind == "classification"
+        self._skips_new_classes = skips_new_classes and self._has_classes
+        label = options.label_column or (task.label_column if self._has_classes else None)
+        channels = Columns(*map(Number, settings.channels), missing=settings.missing)
+        self._form = Form.create(task.name, task.kind, task.labels, label, channels)
+        self._clients, self.has_owners = options.clients or len(tables), options.clients is None
+        self._kept: tuple[list[WindowBatch], Remarks] | None = None
+        if settings.is_forecast:
+            _check_forecast(task, settings, label)
+        check_columns(task, replace(self._form, learned=()) if settings.is_forecast else self._form, options)
+        if task.kind == "multilabel":
+            raise UsageError(f"task {task.name} has several labels for a window: expected one class, or numbers")
+        for name, samples in (("window", settings.length), ("hop", settings.hop), ("ahead", settings.ahead)):
+            if name in given and parse_length(given[name], name).count_samples(settings.rate) != samples:
+                own = describe_duration(samples / settings.rate, "") if samples else "none"
+                raise UsageError(
+                    f"{option(name)} is {given[name]}, and task {task.name} has {own}. {advise_generating(task)}"
+                )
+
+    def description(self) -> Mapping[str, Any]:
+        """Return the logs by hash, and all that decides their windows."""
+        options = {
+            **asdict(self._tables.options.reading),
+            **asdict(self._tables.options),
+            "reading": None,
+            "is_log": None,
+        }
+        options |= {"label_column": [*self._form.learned], "rate": self._rate, "time_column": self._time_column}
+        return {
+            "kind": self.kind,
+            "files": self._tables.hashes(),
+            "hold_out": asdict(self._hold_out),
+            "windows": self._settings.to_json(),
+            **{name: value for name, value in options.items() if value not in (None, (), {})},
+        }
+
+    def list_classes(self) -> ClientClasses:
+        """See `RecordingSource`."""
+        if self._tables.has_test or (self._tables.options.client_column is None and self._clients < MIN_CLIENTS):
+            return {}
+        return self._collect_classes()
+
+    def list_clients(self) -> set[str]:
+        """See `ClientSource`."""
+        return {*self._collect_classes()}
+
+    def _collect_classes(self) -> ClientClasses:
+        """Return each client's classes, and keep the windows for the parts."""
+        remarks = self._tables.remarks()
+        self._kept = [*self._cut_logs(remarks)], remarks
+        classes = defaultdict[str, set[int]](set)
+        for batch in self._kept[0]:
+            classes[batch.client].update(batch.y.tolist() if self._has_classes else ())
+        ids = client_ids(classes)
+        return {ids[name]: own for name, own in classes.items()}
+
+    def __len__(self) -> int:
+        """Return the number of parts: two for each client, as far as the clients are known."""
+        return 2 * self._clients
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """Yield the parts, client by client."""
+        options, remarks = self._tables.options, self._tables.remarks()
+        batches: Iterable[WindowBatch] = self._cut_logs(remarks)
+        if self._kept is not None and not self.earlier_settings:
+            batches, remarks = self._kept
+        self._kept = None
+        is_by_file = options.client_column is None and options.clients is None
+        comparison = LogComparison(self._task, self._form)
+        for _, together in groupby(batches, lambda one: is_by_file and one.client):
+            by_name = defaultdict[str, list[WindowBatch]](list)
+            for batch in together:
+                by_name[batch.client if self.has_owners else "all"].append(batch)
+            ids = client_ids(by_name, remarks)
+            self._clients = max(self._clients, len(ids))
+            for name in sorted(by_name, key=ids.__getitem__):
+                if self.has_owners and options.owner is None and not self._settings.is_forecast:
+                    comparison.add(ids[name], [(one.file, one.x) for one in by_name[name]])
+                yield from self._make_parts(ids[name], by_name.pop(name), remarks)
+        self.notes = [*comparison.list_sentences(), *remarks.sentences()]
+
+    def _cut_logs(self, remarks: Remarks) -> Iterator[WindowBatch]:
+        """Yield all windows."""
+        spool = Spool()
+        cut = Counter[str]()
+        first_files: dict[str, str] = {}
+        settings, skipped, total, lack = self._settings, Counter[str](), 0, ""
+        self.origins = {"train": [], "test": []}
+        self._earlier = self.restore_settings(settings)
+        self._untraced = [*self._earlier]
+        self.has_traced_sides = {one.missing for one in self._earlier} == {settings.missing}
+        for client, table in self._tables.read(self._form.adapt_reading(self._tables.options.reading), remarks):
+            counts, before = Counter[str](), total
+            for name, person, log in self._split_logs(client, table):
+                parser = RowParser(settings, counts, self._rate, self._time_column)
+                earlier_skipped = skipped.total()
+                labels, learned = self._read_labels(log, skipped)
+                seconds, rows = parser.order_whole(log)
+                if self._has_classes:
+                    share_labels(labels, rows, parser.sensors.group_rows(log).values())
+                    counts[WITHOUT_LABEL] += int(np.isnan(labels).sum()) - (skipped.total() - earlier_skipped)
+                self._note_unused(log, parser, learned)
+                sides, copies = self._trace_rows(name, log, labels, has_clock=bool(parser.find_clock_columns(log)))
+                earlier_copies = counts[COPIES]
+                expected = estimate_windows(settings, seconds, labels[rows, 0], are_classes=self._has_classes)
+                self._check_size(name, expected + (cut[name] if self.has_owners else total))
+                for x, y, overlaps, spans in self._cut_log(parser, log, seconds, rows, labels):
+                    total += len(x)
+                    cut[name] += len(x)
+                    x, y = checked_examples(
+                        self._task, f"client {name}", x, y[:, 0].astype(np.int64) if self._has_classes else y
+                    )
+                    had = np.full(len(x), UNKNOWN)
+                    if self._earlier:
+                        had[:] = [sides[begin:end].min(initial=UNKNOWN) for begin, end in spans]
+                    yield WindowBatch(
+                        name,
+                        person,
+                        self._tables.last_file,
+                        spool.put(x),
+                        y,
+                        overlaps,
+                        had,
+                        self._tables.is_last_a_test,
+                    )
+                lack = lack or explain_no_window(log.where, settings, seconds, counts, WITH_ONE_LABEL)
+                if copies - {counts[COPIES] - earlier_copies}:  # other channels have numbered the rows otherwise
+                    self.has_traced_sides = False
+            if total == before:
+                remarks.name(WITHOUT_WINDOW, table.name)
+            elif self._tables.options.owner:
+                split = "test" if self._tables.is_last_a_test else "train"
+                self.origins[split].append((self._tables.find_origin(table), total - before))
+            self._add_remarks(table, counts, first_files, remarks)
+        self.has_traced_sides &= not self._untraced
+        note_other_classes(skipped, remarks)
+        if lack and not total and not skipped:
+            raise DataFileInvalid(lack)
+
+    def _note_unused(self, log: Table, parser: RowParser, learned: Iterable[int]) -> None:
+        """Note the columns of a log that have no role. `learned` are the positions of its labels."""
+        options = self._tables.options
+        named = filter(None, (*self._settings.list_columns(), options.client_column, options.person_column))
+        note_unused(log, [*learned, *parser.find_clock_columns(log), *map(log.find, named)])
+
+    @staticmethod
+    def _add_remarks(table: Table, counts: Counter[str], first_files: dict[str, str], remarks: Remarks) -> None:
+        """Add a table's irregularities and notes. A skipped column is named with its first file, which `first_files` records."""
+        for remark, count in (+counts).items():
+            remarks.add(remark, table.name, count)
+        for remark, what in table.notes:
+            is_repeated = remark.startswith(SKIPPED_COLUMN) and first_files.setdefault(remark, what) != what
+            remarks.name(remark, "and further logs" if is_repeated else what)
+
+    def _check_size(self, name: str, windows: int) -> None:
+        """Refuse more windows than a client can have in memory while it trains."""
+        size = 4 * math.prod(self._settings.shape)
+        most = min(limits.MAX_WINDOWS_BYTES, self._memory // 2) // size * (self._tables.options.clients or 1)
+        if windows > most:
+            raise DataFileInvalid(
+                f"the logs of {name} give too many windows, about {windows:,}: expected at most {most:,} on this machine; use a "
+                "longer hop, a lower rate, or fewer logs for each client"
+            )
+
+    @cached_property
+    def _memory(self) -> int:
+        return usable_memory()
+
+    def _cut_log(
+        self, parser: RowParser, log: Table, seconds: Array, rows: Array, labels: Array
+    ) -> Iterator[LabelledWindows]:
+        """Yield the windows of a log whose `seconds` and `rows` are those of the parser's `order_whole`."""
+        pieces = ((seconds[place], values, labels[rows[place]]) for place, values in parser.read_values(log, rows))
+        try:
+            yield from cut_labelled(parser.settings, pieces, parser.counts, are_classes=self._has_classes)
+        except ClockStandsStill as error:
+            raise DataFileInvalid(f"{log.where}: {error}") from None
+
+    def _trace_rows(self, name: str, log: Table, labels: Array, *, has_clock: bool) -> tuple[Array, set[int]]:
+        """Cut a client's log with the earlier settings. Return the side of each ordered row, and the numbers of skipped copies."""
+        sides, copies, rate = np.full(len(log), UNKNOWN, np.uint8), set[int](), None if has_clock else self._rate
+        for settings in self._earlier:
+            counts, owner = Counter[str](), self._choose_owner(client_id(name))
+            try:
+                parser = RowParser(settings, counts, rate, self._time_column)
+                for windows in self._cut_log(parser, log, *parser.order_whole(log), labels):
+                    found = self.earlier_sides.find(hash_rows(windows.x), owner=owner)["side"]
+                    for (begin, end), side in zip(windows.rows, found, strict=True):
+                        sides[begin:end] = np.minimum(sides[begin:end], side)
+                    if (found != UNKNOWN).any() and settings in self._untraced:
+                        self._untraced.remove(settings)
+            except DataFileInvalid:  # as when it has lost a channel; the import then warns
+                self.has_traced_sides = False
+            copies.add(counts[COPIES])
+        return sides, copies
+
+    def _choose_owner(self, client: str) -> str | None:
+        """Return the client if only its own earlier examples may decide its sides."""
+        is_apart = isinstance(self._hold_out, ImportHoldOut) and self._hold_out.is_apart
+        return client if is_apart and self.has_owners else None
+
+    def _split_logs(self, client: str, table: Table) -> Iterator[tuple[str, int, Table]]:
+        """Yield the logs in a table, each with its client and its person."""
+        if (place := self._tables.places(table)[0]) is not None:
+            table = table.drop_rows(table.numbers(place).gaps, "Skipped rows without a client")
+            groups = dict(group_rows(table, place))
+            for name, log in zip(groups, table.split([*groups.values()]), strict=True):
+                yield name, 0, log
+        elif (column := self._tables.options.person_column) is not None:
+            keys = person_keys(table, column)
+            order = np.argsort(keys, kind="stable")
+            of_persons = np.split(order, np.flatnonzero(np.diff(keys[order])) + 1)
+            for rows, log in zip(of_persons, table.split(of_persons), strict=True):
+                yield client, int(keys[rows[0]]), log
+        else:
+            yield client, 0, table
+
+    def _read_labels(self, log: Table, skipped: Counter[str]) -> tuple[Array, list[int]]:
+        """Return each row's labels or NaN, and the positions of their columns. Rows of new classes may be added to `skipped`."""
+        if self._has_classes:
+            log.place(self._form.learned[0], f"{label_remedy()}; or {advise_label_places()}")
+        # The files of several sensors have the same line numbers, so a further column tells their rows apart.
+        known = replace(log, names=(*log.names, ""), columns=[*log.columns, np.arange(len(log))], notes=[])
+        if self._skips_new_classes and (place := log.find(self._form.learned[0])) is not None:
+            known, others = skip_new_classes(known, place, Classes(self._form.labels))
+            skipped.update(others)
+        labelled, y, weights, places = self._form.extract_labels(known)
+        if weights is not None:
+            raise DataFileInvalid(f"{log.where} has the column {SAMPLE_WEIGHT}, but windows take no weights: rename it")
+        log.notes.extend(note for note in known.notes if note[0] != WITHOUT_LABEL)
+        labels = np.full((len(log), len(places)), np.nan)
+        labels[np.asarray(labelled.columns[-1])] = y.reshape(-1, len(places))
+        return labels, places
+
+    def _make_parts(self, client: str, batches: list[WindowBatch], remarks: Remarks) -> Iterator[ClientPart]:
+        """Yield the training and the test part of a client, or those of all clients if Edgetrain divides the windows."""
+        options = self._tables.options
+        x, sizes = JoinedRows([one.x for one in batches]), [len(one.x) for one in batches]
+        y = np.concatenate([one.y for one in batches])
+        files = repeat_files([(one.file, len(one.x)) for one in batches])
+        persons = None if options.person_column is None else np.repeat([one.person for one in batches], sizes)
+        trained, tested = self._choose_sides(client, batches, x, persons, remarks)
+        shares = {client: np.arange(len(y))}
+        if options.clients is not None:
+            shares = divide_rows(y, options.clients, options.alpha, replace(self._hold_out, last=False))
+        for name, rows in shares.items():
+            for is_test, chosen in ((False, rows[trained[rows]]), (True, rows[tested[rows]])):
+                if len(chosen):
+                    yield ClientPart(
+                        name,
+                        is_test,
+                        x.select(chosen),
+                        y[chosen],
+                        persons=take_rows(persons, chosen),
+                        files=files[chosen],
+                    )
+
+    def _choose_sides(
+        self, client: str, batches: list[WindowBatch], x: JoinedRows, persons: Array | None, remarks: Remarks
+    ) -> tuple[Array, Array]:
+        """Return which of a client's windows train, and which test."""
+        y = np.concatenate([one.y for one in batches])
+        overlaps = np.concatenate([one.overlaps for one in batches])
+        sides = np.concatenate([one.sides for one in batches])
+        if self._tables.has_test:
+            tested = np.repeat([one.is_test for one in batches], [len(one.x) for one in batches])
+        else:
+            tested = self._choose_tested(client, x, y, overlaps, persons=persons, sides=sides)
+        trained = ~find_overlapping(tested, overlaps)
+        if lost := int((~trained & ~tested).sum()):
+            remarks.add(BESIDE_TEST, client, lost)
+        return trained, tested
+
+    def _choose_tested(
+        self, client: str, x: JoinedRows, y: Array, overlaps: Array, *, persons: Array | None, sides: Array
+    ) -> Array:
+        """Return which of a client's windows are test windows. `sides` are those that their rows had with other settings."""
+        hold_out = self._hold_out
+        if hold_out.last or not hold_out.share or persons is not None:
+            return hold_out.mark_tests(client, x, persons)
+        if not isinstance(hold_out, ImportHoldOut):  # an owner keeps no record of earlier sides
+            return hold_out.mark_tests(client, x)[find_block_starts(overlaps)]
+        known = self.earlier_sides.find(hash_rows(x), owner=self._choose_owner(client))["side"]
+        share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
+        classes = y if self._has_classes else np.zeros(len(y))
+        return choose_last(classes, overlaps, share, np.minimum(known, sides))
+
+
+def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:
+    """Raise `UsageError` unless the task, and the user's label column, name the channel that is forecast."""
+    own = settings.channels[0]
+    if task.kind != "regression" or [*map(plain, task.labels)] != [plain(own)]:
+        raise UsageError(
+            f"task {task.name} has `ahead`, and the labels {listed(task.labels)}: expected a regression of its first channel, {own}"
+        )
+    if label is not None and plain(label) != plain(own):
+        raise UsageError(
+            f"{option('label_column')} is {label}, and task {task.name} forecasts {own}. {advise_generating(task)}"
+        )

@@ -1,0 +1,154 @@
+"""Cut the window that ends at each reading of a series, as soon as that arrives. No later row has a part in it (ADR 82)."""
+
+from collections import Counter
+from itertools import pairwise
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.durations import SECONDS
+from edgetrain.inputs.logs.cutter import FASTER, GAPS, OTHER_RATE, Cut
+from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
+from edgetrain.inputs.logs.spec import Windows
+
+#: A reading stands for a time if it is less than this part of a step away.
+NEAR: Final = 0.49
+
+NOT_LATER: Final = "Skipped rows that are no later than an earlier one, as when summer time ends"
+WITHOUT_READING: Final = "Rows without a value of {}, which give no forecast"
+HELD: Final = "Windows in which a missing reading was replaced by the one before it"
+SPARSE: Final = "Windows that lack half of their readings or more"
+ABSENT: Final = "Windows without any reading of {}, which then counts as steady"
+
+
+def mark_restarts(settings: Windows, seconds: Array, previous: float = np.nan) -> Array:
+    """Return at which rows the clock jumps back further than for a late row, or at the end of summer time."""
+    longest = MAX_DELAY / settings.rate
+    if settings.has_calendar:
+        longest = max(longest, SECONDS["h"])
+    return np.asarray(np.diff(seconds, prepend=previous) < -longest)
+
+
+def mark_new_readings(seconds: Array, values: Array, newest: float = -np.inf) -> Array:
+    """Return which rows have a value, and are later than `newest` and than all earlier rows that have one."""
+    times = np.where(np.isnan(values), -np.inf, seconds)
+    return np.asarray(times > np.maximum.accumulate(np.append(newest, times))[:-1])
+
+
+def find_readings(times: Array, wanted: Array, step: float, last: Array | int) -> Array:
+    """Return the position of the reading for each wanted time: the nearest if one is `NEAR`, or else the one before it.
+
+    The rising `times` begin before all wanted ones. Those after the position `last` are ignored.
+    """
+    before = np.minimum(np.searchsorted(times, wanted, side="right") - 1, last)
+    after = np.minimum(before + 1, last)
+    is_nearer = times[after] - wanted < np.minimum(wanted - times[before], NEAR * step)
+    return np.where(is_nearer, after, before)
+
+
+class _History:
+    """The recent readings of one channel. The first is a zero from infinitely long ago."""
+
+    def __init__(self) -> None:
+        self.times: Array = np.array([-np.inf])
+        self.values: Array = np.zeros(1)
+
+    def add(self, seconds: Array, values: Array) -> Array:
+        """Add rows, and return for each the position of the last reading that is neither below it nor later."""
+        is_new = mark_new_readings(seconds, values, self.times[-1])
+        arrived = len(self.times) - 1 + is_new.cumsum()
+        self.times = np.append(self.times, seconds[is_new])
+        self.values = np.append(self.values, values[is_new])
+        return np.asarray(np.minimum(arrived, np.searchsorted(self.times, seconds, side="right") - 1))
+
+    def forget_before(self, time: float) -> None:
+        """Drop the readings before a time, except the last of them."""
+        old = slice(1, max(1, int(np.searchsorted(self.times, time)) - 1))
+        self.times = np.delete(self.times, old)
+        self.values = np.delete(self.values, old)
+
+
+class ForecastCutter:
+    """The `WindowCutter` of forecasts. A window's start and end are the times of its first and its last sample."""
+
+    def __init__(self, settings: Windows) -> None:
+        self._settings = settings
+        self._step = 1 / settings.rate
+        self._offsets = np.arange(1 - settings.length, 1) * self._step
+        self.counts = Counter[str]()
+        self._begin_anew()
+
+    def _begin_anew(self) -> None:
+        self._histories = [_History() for _ in range(self._settings.shape[1])]
+        self._previous = np.nan
+
+    def feed(self, seconds: Array, values: Array, is_wanted: Array | None = None) -> Cut:
+        """Add rows as `WindowCutter.feed` does. Return the windows that end at them, or only at the wanted ones."""
+        if is_wanted is None:
+            is_wanted = np.ones(len(seconds), np.bool_)
+        is_restart = mark_restarts(self._settings, seconds, self._previous)
+        cuts = [Cut.collect(self._settings, ())]
+        for begin, end in pairwise(sorted({0, *np.flatnonzero(is_restart).tolist(), len(seconds)})):
+            if is_restart[begin]:
+                self.counts[RESTARTS] += 1
+                self._begin_anew()
+            cuts.append(self._cut(seconds[begin:end], values[begin:end], is_wanted[begin:end]))
+            self._previous = seconds[end - 1]
+        return Cut.join(cuts)
+
+    def finish(self) -> Cut:
+        """Return no window, because none waits for further rows. These begin anew."""
+        self._begin_anew()
+        return Cut.collect(self._settings, ())
+
+    def _cut(self, seconds: Array, values: Array, is_wanted: Array) -> Cut:
+        """Add rows between which the clock does not restart, and return their windows."""
+        series = self._histories[0]
+        is_new = mark_new_readings(seconds, values[:, 0], series.times[-1])
+        self._count_rows(seconds, values[:, 0], is_new)
+        lasts = [history.add(seconds, column) for history, column in zip(self._histories, values.T, strict=True)]
+
+        rows = np.flatnonzero(is_new & is_wanted)
+        wanted = seconds[rows, None] + self._offsets
+        places = find_readings(series.times, wanted, self._step, lasts[0][rows, None])
+        ages = (wanted - series.times[places]) / self._step
+        is_whole = (ages < self._settings.max_gap - 1 + NEAR).all(1)
+        rows, wanted, places, ages = (one[is_whole] for one in (rows, wanted, places, ages))
+        self._count_windows(places, ages)
+
+        x = np.empty((len(rows), *self._settings.shape), np.float32)
+        x[..., 0] = series.values[places]
+        for channel in range(1, len(lasts)):
+            x[..., channel] = self._sample_channel(channel, wanted, lasts[channel][rows, None])
+        for history in self._histories:
+            history.forget_before(seconds[-1] - 2 * self._settings.length * self._step)
+        return Cut(x, wanted[:, 0], seconds[rows])
+
+    def _sample_channel(self, channel: int, wanted: Array, last: Array) -> Array:
+        """Return the samples of a further channel. Those before its first reading in a window repeat that reading."""
+        history = self._histories[channel]
+        first = np.searchsorted(history.times, wanted[:, :1] - NEAR * self._step)
+        places = np.maximum(find_readings(history.times, wanted, self._step, last), first)
+        is_absent = first > last
+        if is_absent.any() and channel < len(self._settings.channels):
+            self.counts[ABSENT.format(self._settings.channels[channel])] += int(is_absent.sum())
+        return np.asarray(history.values[np.where(is_absent, 0, places)])
+
+    def _count_rows(self, seconds: Array, readings: Array, is_new: Array) -> None:
+        """Count the rows that are skipped and the long gaps, before the rows are added."""
+        settings = self._settings
+        is_missing = np.isnan(readings)
+        self.counts[NOT_LATER] += int((~is_new & ~is_missing).sum())
+        if not settings.joins_sensors:
+            self.counts[WITHOUT_READING.format(settings.channels[0])] += int(is_missing.sum())
+        steps = np.diff(seconds[is_new], prepend=self._histories[0].times[-1]) / self._step
+        self.counts[GAPS] += int((np.isfinite(steps) & (steps >= settings.max_gap + NEAR)).sum())
+
+    def _count_windows(self, places: Array, ages: Array) -> None:
+        """Count the windows with too few or too many readings, from the positions and ages of those that they use."""
+        length = self._settings.length
+        held = (ages >= NEAR).sum(1)
+        self.counts[HELD] += int((held > 0).sum())
+        self.counts[SPARSE] += int((held >= length // 2).sum())
+        self.counts[FASTER] += int((places[:, -1] - places[:, 0] > length * OTHER_RATE).sum())

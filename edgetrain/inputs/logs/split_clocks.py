@@ -1,0 +1,74 @@
+"""Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from itertools import takewhile
+from typing import Final
+
+import numpy as np
+
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import is_gap, read_cell_text
+from edgetrain.inputs.tables.table import Table
+
+PLUS: Final = "+"
+PARTS: Final = ("year", "month", "day", "hour", "minute", "second")
+DATE_PARTS: Final = 3
+TIME_NAMES: Final = ("time", "hour", "hr")
+#: The rows that show whether dates have a time of their own.
+FIRST_ROWS: Final = 100
+
+
+def find_split_clock(table: Table, taken: Collection[str] = ()) -> str | None:
+    """Return the name of a table's clock if that is in several columns: the parts of a date, or a date and a time or an hour."""
+    others = {*map(table.find, taken)}
+    free = [at for at, name in enumerate(table.names) if name and at not in others]
+    parts = [*takewhile(lambda name: table.find(name) in free, PARTS)]
+    top = table.rows(slice(FIRST_ROWS))
+    forms = {at: found.form for at in free if (found := Notation.detect(top, at))}
+    dates = [at for at, form in forms.items() if form == "date"]
+    if any(":" in _drop_midnight(read_cell_text(cell)) for at in dates for cell in top.columns[at]):
+        return None
+    if len(parts) > DATE_PARTS or (len(parts) == DATE_PARTS and not dates):
+        return PLUS.join(parts)
+    times = [at for at in free if at not in dates and (forms.get(at) == "time" or top.names[at].lower() in TIME_NAMES)]
+    return f"{top.names[dates[0]]}{PLUS}{top.names[times[0]]}" if dates and times else None
+
+
+def list_clock_columns(table: Table, name: str | None) -> list[str]:
+    """Return the names of the columns that make up a table's clock of this name; none unless there are several."""
+    parts = [part.strip() for part in (name or "").split(PLUS)]
+    is_split = 1 < len(parts) <= len(PARTS) and table.find(name or "") is None
+    return parts if is_split and all(table.find(part) is not None for part in parts) else []
+
+
+def join_clock(table: Table, name: str | None) -> Table:
+    """Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty."""
+    if name is None or not (parts := list_clock_columns(table, name)):
+        return table
+    rows = zip(*(table.columns[table.place(part, "a part of the clock")] for part in parts), strict=True)
+    texts = [
+        "" if any(is_gap(cell, ()) for cell in cells) else _write_time([*map(read_cell_text, cells)]) for cells in rows
+    ]
+    return replace(table, names=(*table.names, name), columns=[*table.columns, np.array(texts, object)], units=())
+
+
+def _write_time(parts: list[str]) -> str:
+    """Return one text from a date or its three numbers, which a time or its numbers may follow."""
+    if parts[0].isdigit() and len(parts) >= DATE_PARTS:
+        date = "-".join(part.zfill(2) for part in parts[:DATE_PARTS])
+        rest = parts[DATE_PARTS:]
+    else:
+        date = _drop_midnight(parts[0])
+        rest = parts[1:]
+    time = ":".join(part.zfill(2) for part in rest)
+    if time.isdigit():
+        time += ":00"
+    elif ":" not in time:
+        time = time.replace(".", ":", 2)
+    return f"{date} {time}".strip()
+
+
+def _drop_midnight(date: str) -> str:
+    """Return a date without the time that a workbook or a DataFrame gives it."""
+    return date.removesuffix(" 00:00:00").removesuffix("T00:00:00")
