@@ -77,6 +77,11 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
 
 def find_task_obstacle(spec: TaskSpec) -> str | None:
     """Return a sentence about what in a task would escape the noise of any `example_privacy`, or None if nothing would."""
+    if (settings := find_settings(spec)) is not None and settings.is_forecast:
+        return (
+            f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, and the label of "
+            "another: train it without noise; --secure-aggregation hides each client's sums"
+        )
     if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
         return (
             f"example_privacy cannot cover task {spec.task!r}, which has its own trainer, whose steps Edgetrain cannot clip: let train "
