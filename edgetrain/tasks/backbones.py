@@ -108,11 +108,14 @@ def dinov2(
     return build_network(side, blocks, pooled=pooled)
 
 
-def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: bool = False) -> "keras.Model":
+def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0) -> "keras.Model":
     """Return a frozen network from a window [length, channels] of a log to a few hundred features for a last layer.
 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
-    `deviations` give the rough scale of each channel. `trends` adds features of the channels' slopes, for a number at the window's end.
+    `deviations` give the rough scale of each channel.
+
+    For a number at the window's end, `trends` adds the last sample, and features of the channels' slopes that are about this large.
+    The others are about as large as 1, and `Linear` prefers larger ones if that fits better.
     """
     from edgetrain.tasks.pretrained.motion import build_network
 

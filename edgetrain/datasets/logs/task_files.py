@@ -23,6 +23,8 @@ DESCRIPTIONS: Final = {
     f"(use --model {SMALL} for other options that need gradients)",
     SMALL: "a small network on fixed features, trained in steps",
 }
+#: The size of the features of trends for a solved layer. Gradient descent needs features of equal size.
+SOLVED_TRENDS: Final = 16
 SOLVED: Final = "learner = edgetrain.Linear()  # solves the last layer in one round"
 IN_STEPS: Final = """run_defaults = RunDefaults(rounds=30)
 client = ClientSettings(
@@ -35,7 +37,10 @@ def write_window_task(
 ) -> str:
     """Return the file of a task for labelled logs."""
     column = f"label_column = {quote_text(survey.label)}\n" if survey.classes else ""
-    trends = "" if survey.classes else ", trends=True"
+    trends = ""
+    if not survey.classes:
+        may_take_steps = model == SMALL or origin.kind == "public"
+        trends = f", trends={1 if may_take_steps else SOLVED_TRENDS}"
     stack = [
         "layers.Input(input_kind.shape),",
         f"edgetrain.backbones.motion(input_kind.length, means, deviations{trends}),",

@@ -25,8 +25,8 @@ THRESHOLDS: Final = (0.03, 2.0)
 MIXTURES: Final = 256
 
 
-def build_network(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: bool = False) -> Model:
-    """Return the frozen network from [length, channels] to features, which are about as large as 1."""
+def build_network(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0) -> Model:
+    """Return the frozen network from [length, channels] to features, which are about as large as 1, or as `trends`."""
     window = Input((length, len(means)))
     # Keras's Normalization would take a deviation below 1e-7 for that number.
     x = (window - np.array(means, np.float32)) / np.array(deviations, np.float32)
@@ -35,7 +35,7 @@ def build_network(length: int, means: Sequence[float], deviations: Sequence[floa
     change = ops.transpose(x - level, (0, 2, 1))
     parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
     if trends:
-        parts += _compute_trends(level, change)
+        parts += [x[:, -1], *(float(trends) * part for part in _compute_trends(level, change))]
     model = Model(window, layers.Concatenate()([layers.Flatten()(part) for part in parts]), name="motion")
     model.trainable = False
     return model
