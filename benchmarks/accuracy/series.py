@@ -39,9 +39,9 @@ def measure_forecast(file: Path, client: str, label: str, ahead: int) -> list[fl
     """Return the errors of Edgetrain, of the best naive answer, and of trees on the pooled lags, on each client's last fifth."""
     name = f"{file.stem}_{ahead}"
     data = edgetrain.DataOptions(csv=file, client_column=client, label_column=label, ahead=f"{ahead}h")
-    edgetrain.simulate(name, data=data, baselines=False, folder=f"{name}-run")
+    edgetrain.simulate(name, data=data, baselines=False, save=f"{name}-model")
     logs = pd.read_csv(file, parse_dates=["time"]).groupby(client)
-    table = pd.concat(tabulate_forecasts(f"{name}-run", log.drop(columns=client), label, ahead) for _, log in logs)
+    table = pd.concat(tabulate_forecasts(f"{name}-model", log.drop(columns=client), label, ahead) for _, log in logs)
 
     lags = table.filter(like="lag")
     last = table[f"lag {ahead}"]
@@ -68,11 +68,11 @@ def measure_engines(folder: Path) -> list[float]:
     """Return the errors of Edgetrain, of the median, and of trees, at each test engine's last row."""
     file = folder / "engines.csv"
     data = edgetrain.DataOptions(csv=file, client_column="unit", label_column="rul", window=f"{CYCLES}rows")
-    edgetrain.simulate("engines", data=data, baselines=False, folder="engines-run")
+    edgetrain.simulate("engines", data=data, baselines=False, save="engines-model")
     train = pd.read_csv(file)
     test = pd.read_csv(folder / "engines_test.csv")
     truth = test.groupby("unit").tail(1).rul
-    own = [np.ravel(edgetrain.predict("engines-run", log.tail(CYCLES)).values)[0] for _, log in test.groupby("unit")]
+    own = [np.ravel(edgetrain.predict("engines-model", log.tail(CYCLES)).values)[0] for _, log in test.groupby("unit")]
     x = summarize_engines(train)
     trees = HistGradientBoostingRegressor(random_state=0).fit(x, train.rul[x.index])
     answers = own, train.rul.median(), trees.predict(summarize_engines(test).loc[truth.index])
