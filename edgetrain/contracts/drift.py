@@ -31,6 +31,8 @@ LOUDNESS: Final = "log loudness"
 #: The beginnings of the summaries of logs that show another sign, and another unit. Only references count the second.
 MEAN_OF: Final = "mean of "
 MAGNITUDE_OF: Final = "log magnitude of "
+#: The beginning of a forecast's summaries.
+RELATIVE_STEP_OF: Final = "relative step of "
 #: The subjects that describe the input's values.
 INPUT_SUBJECTS: Final = ("column", "input")
 #: The source that is not a device. No device's id has a slash.

@@ -111,6 +111,9 @@ class InstancePrediction(Contract):
     instance: int | None = optional("For several recordings: the position of its own, counted from 0.")
     start: float | str | None = optional("Of a window: in the log's own time, or in seconds of a sound.")
     end: float | str | None = optional("Of a window, as `start`.")
+    at: float | str | None = optional(
+        "Of a forecast: the time that is forecast. Its `end` is that of the last reading."
+    )
     label: str | None = optional("Classes: the most likely one; null for silence, unless the task has a class for it.")
     labels: tuple[str, ...] | None = optional("Several labels: those with a probability of at least 0.5.")
     steps: list[Any] | None = optional("A class for each step: the most likely ones, nested as the steps are.")

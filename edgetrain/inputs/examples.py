@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
+from typing import TYPE_CHECKING, Any, BinaryIO, Final, Protocol
 
 from edgetrain.errors import InputInvalid
 
@@ -10,8 +10,14 @@ if TYPE_CHECKING:
     from edgetrain.common.array_types import Array
     from edgetrain.inputs.tables.reading import Reading
 
-#: Where an example starts and ends in its recording: numbers, or dates in ISO 8601.
-Span = tuple[float | str, float | str]
+#: Where an example starts and ends in its recording, and the time that is forecast, if any: numbers, or dates in ISO 8601.
+Span = tuple[float | str, ...]
+SPAN_FIELDS: Final = ("start", "end", "at")
+
+
+def name_times(span: Span) -> dict[str, float | str]:
+    """Return the times of a span by their fields in an answer."""
+    return dict(zip(SPAN_FIELDS, span, strict=False))
 
 
 class NoWindow(InputInvalid):

@@ -49,7 +49,7 @@ def predict(
     """Apply a model to new rows, images, logs or sounds, on this machine.
 
     Writes CSV: each row's line, each image's file, or each window's start and end; the predicted class, and each class's probability;
-    for a regression the predicted numbers, and for a detector a row for each object.
+    for a regression the predicted numbers, and for a detector a row for each object. A forecast is for the time `at`.
     """
     from dataclasses import replace
 

@@ -18,6 +18,7 @@ from edgetrain.common.recent import remember_recent
 from edgetrain.common.text.printable import shortened
 from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid
 from edgetrain.federated.fleet.health import describe_cause
+from edgetrain.inputs.examples import name_times
 from edgetrain.inputs.tables.table import Table
 
 Result = TypeVar("Result")
@@ -151,7 +152,7 @@ class Answerer:
             frame = {} if part.frame is None else {"frame": part.frame}
             origins, arrived = [{"picture": part.name, **frame}], part.time
         elif part.spans:
-            origins, arrived = [{"file": part.file, "start": start, "end": end} for start, end in part.spans], None
+            origins, arrived = [{"file": part.file, **name_times(span)} for span in part.spans], None
         else:
             origins, arrived = [{"file": part.file, part.unit: number} for number in part.numbers], None
         found = seen.answers.detections
@@ -186,7 +187,7 @@ def _name_place(part: InputImage | Instances) -> str:
     """Return the file of a single instance, with its frame, window, line or row."""
     if isinstance(part, InputImage):
         return part.name if part.frame is None else f"{part.name}, frame {part.frame}"
-    places = [f"window at {start}" for start, _ in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
+    places = [f"window at {span[0]}" for span in part.spans] or [f"{part.unit} {one}" for one in part.numbers]
     return ", ".join([part.file, *places])
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.common.text.names import listed
+from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.positions import name_by_position
@@ -48,6 +48,20 @@ def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> T
         columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
         table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
     return replace(table, missing={text.lower() for text in missing})
+
+
+def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:
+    """Return a DataFrame with the times of its index in a column, unless it has that column. A Series becomes the `channel`.
+
+    Anything else is returned as it is.
+    """
+    if hasattr(data, "iloc") and not is_frame(data):
+        data = data.to_frame(channel)
+    if not is_frame(data) or time_column is None or plain(time_column) in map(plain, list_column_names(data)):
+        return data
+    index = data.index.to_timestamp() if hasattr(data.index, "to_timestamp") else data.index
+    has_times = index.dtype.kind == "M" or plain(str(index.name)) == plain(time_column)
+    return data.assign(**{time_column: index}) if has_times else data
 
 
 def _convert_cells(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:

@@ -76,8 +76,7 @@ def _read_clock_options(origin: InputOrigin) -> tuple[float | None, str | None]:
 
 
 def _make_batch(reader: LogReader, cut: Cut) -> ExampleBatch:
-    spans = zip(map(reader.format_time, cut.starts), map(reader.format_time, cut.ends), strict=True)
-    return ExampleBatch(cut.x, tuple(spans))
+    return ExampleBatch(cut.x, reader.format_spans(cut))
 
 
 def _report_notes(

@@ -72,10 +72,10 @@ class LogStream:
     def _make_batch(self, outcomes: list[Cut | str], where: str) -> ExampleBatch:
         """Return the windows with their times. Every loss is counted, and other irregularities are named when they first occur."""
         cut, counts = Cut.join([one for one in outcomes if isinstance(one, Cut)]), self._reader.counts
-        told, self._told, as_written = self._told, counts, self._reader.format_time
+        told, self._told = self._told, counts
         return ExampleBatch(
             cut.x,
-            tuple(zip(map(as_written, cut.starts), map(as_written, cut.ends), strict=True)),
+            self._reader.format_spans(cut),
             notes=tuple(f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)),
             faults=tuple(one for one in outcomes if isinstance(one, str)),
             gaps=tuple(f"{remark}: {where}" for remark in (counts - told).elements() if remark in self._losses),

@@ -10,7 +10,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import describe_duration
 from edgetrain.errors import DataFileInvalid
-from edgetrain.inputs.examples import NoWindow
+from edgetrain.inputs.examples import NoWindow, Span
 from edgetrain.inputs.logs.cutter import INCOMPLETE, Cut, WindowCutter
 from edgetrain.inputs.logs.forecast_cutter import ForecastCutter
 from edgetrain.inputs.logs.rows import RowParser
@@ -105,6 +105,13 @@ class LogReader:
     def format_time(self, seconds: float) -> float | str:
         """Return the start or the end of a window as the log writes its times."""
         return self._parser.format_time(seconds)
+
+    def format_spans(self, cut: Cut) -> tuple[Span, ...]:
+        """Return the times of each window as the log writes them."""
+        columns = [cut.starts, cut.ends]
+        if self._settings.is_forecast:
+            columns.append(cut.ends + self._settings.ahead / self._settings.rate)
+        return tuple(tuple(map(self.format_time, times)) for times in zip(*columns, strict=True))
 
     def list_notes(self) -> list[str]:
         """Return a sentence about each kind of irregularity so far."""

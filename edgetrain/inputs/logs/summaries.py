@@ -1,19 +1,27 @@
 """The numbers by which the windows of logs are monitored."""
 
+from typing import Final
+
 import numpy as np
 
 from edgetrain.common.array_types import Array
-from edgetrain.contracts.drift import MAGNITUDE_OF
+from edgetrain.contracts.drift import MAGNITUDE_OF, RELATIVE_STEP_OF
 from edgetrain.inputs.logs.axes import group_axes
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.summaries import take_log
+
+#: The steps with which a forecast's last one is compared. A summary of the whole window would hardly change from row to row.
+RECENT_STEPS: Final = 4
 
 
 def summarize(settings: Windows, x: Array) -> dict[str, Array]:
     """Return each channel's mean, standard deviation and roughness, which is its mean step divided by that deviation.
 
     Each sensor also gets the root mean square of its axes' length, which stays the same if it is turned.
+    A forecast depends on no level and no unit, so its channels have only their relative steps.
     """
+    if settings.is_forecast:
+        return {RELATIVE_STEP_OF + name: measure_relative_step(x[..., at]) for at, name in enumerate(settings.channels)}
     channels = np.moveaxis(x[..., : len(settings.channels)], -1, 0).astype(float, order="C")
     deviations = take_log(channels.std(-1))
     roughness = take_log(np.abs(np.diff(channels)).mean(-1)) - deviations
@@ -27,3 +35,10 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
         name = " to ".join(settings.channels[at] for at in sorted({axes[0], axes[-1]}))
         summaries[MAGNITUDE_OF + name] = take_log(np.sqrt(squares[axes].sum(0)))
     return summaries
+
+
+def measure_relative_step(series: Array) -> Array:
+    """Return the last step of each series [n, length] as a share of its recent steps' sizes: from -1 to 1, and 0 if it rests."""
+    steps = np.diff(series[:, -RECENT_STEPS - 1 :].astype(float))
+    total = np.abs(steps).sum(1)
+    return np.asarray(steps[:, -1] / np.where(total > 0, total, 1))

@@ -16,7 +16,7 @@ from edgetrain.federated.fleet.histograms import add_counts
 from edgetrain.inputs.declarations import (
     find_served_kind,
 )
-from edgetrain.inputs.examples import Span
+from edgetrain.inputs.examples import Span, name_times
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 
@@ -76,9 +76,7 @@ class Answers:
         """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
         documents = self._format_answers()
         if self.spans:
-            documents = [
-                {"start": start, "end": end, **one} for (start, end), one in zip(self.spans, documents, strict=True)
-            ]
+            documents = [name_times(span) | one for span, one in zip(self.spans, documents, strict=True)]
         if self.instances:
             documents = [{"instance": at, **one} for at, one in zip(self.instances, documents, strict=True)]
         return documents

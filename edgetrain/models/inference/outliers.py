@@ -8,7 +8,17 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.text.printable import shortened
-from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, MAGNITUDE_OF, MEAN_OF, RARE, UNKNOWN, Counts, Reference
+from edgetrain.contracts.drift import (
+    FLAGS,
+    INPUT_SUBJECTS,
+    MAGNITUDE_OF,
+    MEAN_OF,
+    RARE,
+    RELATIVE_STEP_OF,
+    UNKNOWN,
+    Counts,
+    Reference,
+)
 from edgetrain.federated.fleet.histograms import compute_span
 
 #: The standard deviations around the mean that a note names, if it knows no range.
@@ -80,6 +90,8 @@ def build_fence(name: str, mean: float, deviation: float | None, known: tuple[fl
 
 def build_log_fence(name: str, mean: float, deviation: float | None, known: tuple[float, float] | None) -> Fence:
     """Do the same as `build_fence` for a summary of a log, with closer bounds where another unit or sign shows."""
+    if name.startswith(RELATIVE_STEP_OF):  # from -1 to 1, all of which is plausible
+        return Fence()
     fence = build_fence(name, mean, deviation, known)
     if known is None:
         return fence

@@ -168,7 +168,9 @@ class Predictor:
         values = x.collect_values()
         if outliers := monitor.find_outliers(values, examples.name_row):
             answers = answers.note_outliers(outliers)
-        return replace(answers, counts=monitor.count(values, usual)) if count else answers
+        if not count:
+            return answers
+        return replace(answers, counts=monitor.count(values, monitor.meter.remove_level(usual, examples.x)))
 
     def _run_model(self, examples: EncodedInputs, min_score: float | None, max_detections: int | None) -> Answers:
         if self.detector is None:

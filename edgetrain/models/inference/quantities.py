@@ -9,10 +9,12 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, NONE, Subject
+from edgetrain.contracts.drift import FLAGS, INPUT_SUBJECTS, NONE, RELATIVE_STEP_OF, Subject
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import shorten_name
 from edgetrain.inputs.declarations import find_served_kind, find_served_settings
+from edgetrain.inputs.encoders import LazyExamples
+from edgetrain.inputs.logs.summaries import measure_relative_step
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number, Text
 from edgetrain.models.inference.answers import MULTILABEL_THRESHOLD, Answers
 
@@ -64,6 +66,14 @@ class InputMeter:
         """Return the values [examples, quantities]."""
         step = max(PIECE_NUMBERS // x[0].size, 1)
         return np.concatenate([self._measure_piece(x[begin : begin + step]) for begin in range(0, len(x), step)])
+
+    def remove_level(self, answers: Answers, x: Array | LazyExamples) -> Answers:
+        """Return the answers for `x` as they are counted: forecasts as relative steps from the last reading, and others unchanged."""
+        if self._columns is not None or not self._settings.is_forecast:
+            return answers
+        continued = np.column_stack([np.asarray(x)[..., 0], answers.values])
+        interface = answers.interface.model_copy(update={"labels": (f"the {RELATIVE_STEP_OF}{answers.labels[0]}",)})
+        return Answers(interface, measure_relative_step(continued)[:, None])
 
     def _measure_piece(self, x: Array) -> Array:
         if self._columns is None:

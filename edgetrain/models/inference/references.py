@@ -60,7 +60,7 @@ def build_reference(spec: TaskSpec, x: Array, answers: Answers | None) -> Refere
     meter = InputMeter(describe_interface(spec), None if table is None else Columns.of_json(table))
     quantities, values = meter.quantities, meter.measure(x).astype(float)
     if answers is not None:
-        first, answered = measure_answers(answers)
+        first, answered = measure_answers(meter.remove_level(answers, x))
         quantities, values = [*first, *quantities], np.hstack([answered, values])
     # A trainer's examples may have NaN, which no predictor accepts.
     values = values[np.isfinite(values).all(1)]

@@ -205,6 +205,7 @@ class PredictionsDocument(Document):
         "Of each window: in its log's own time, or in seconds of its sound."
     )
     ends: tuple[int | float | str, ...] | None = optional("Of each window, as `starts`.")
+    at: tuple[int | float | str, ...] | None = optional("Of each forecast: the time that is forecast, as `starts`.")
 
     @classmethod
     def from_result(cls, found: "Predictions") -> Self:

@@ -16,15 +16,17 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.from_options import parse_table_options
 from edgetrain.datasets.options import PREDICTING, DataOptions
-from edgetrain.datasets.tables.frames import convert_to_array, convert_to_table, is_frame, is_named
+from edgetrain.datasets.tables.frames import convert_to_array, convert_to_log, convert_to_table, is_frame, is_named
 from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
+from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.encoders import (
     InputEncoder,
     Inputs,
     Recordings,
 )
 from edgetrain.inputs.images.examples import is_image_file
+from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.refusals import (
     describe_expected_instance,
     make_wrong_input_error,
@@ -71,6 +73,9 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     items = [*data] if isinstance(data, list | tuple) else [data]
     if items and all(isinstance(item, str | PathLike) for item in items):
         return _read_paths(encoder, [from_home(Path(item)) for item in items], DataOptions())
+    settings = find_served_settings(encoder.interface)
+    if isinstance(settings, Windows) and settings.is_forecast:
+        data = convert_to_log(data, settings.time_column, settings.channels[0])
     return Parts([Part(_in_memory(encoder, data, items))], words=name_python_option)
 
 

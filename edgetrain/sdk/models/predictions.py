@@ -18,6 +18,7 @@ from edgetrain.common.text.printable import FORMULA, UNFIT
 from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
+from edgetrain.inputs.examples import SPAN_FIELDS
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers
@@ -49,7 +50,8 @@ class Predictions:
         objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
         version: The version that answered, unless the model was a folder or a simulation's.
         starts: Where each window begins: in its log's own time (a number, or a date in ISO 8601), or in seconds of its sound.
-        ends: Where it ends.
+        ends: Where it ends. For a forecast, this is the time of its last reading.
+        at: The time that each forecast is for.
     """
 
     labels: tuple[str, ...]
@@ -62,11 +64,13 @@ class Predictions:
     version: int | None = None
     starts: tuple[float | str, ...] | None = None
     ends: tuple[float | str, ...] | None = None
+    at: tuple[float | str, ...] | None = None
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
-        """Write them as CSV: the file if there are `files`, the line or a window's start and end, the class, and a column for each label.
+        """Write them as CSV: the file if there are `files`, the line or a window's times, the class, and a column for each label.
 
         If each step has a class, each step has a row. A detector has a row for each object, or an empty one for an image without any.
+        A forecast's column is called `prediction` if its label is the name of an earlier column.
         """
         rows = self._list_rows()
         if not header:
@@ -82,6 +86,9 @@ class Predictions:
             first["line"] = self.lines.tolist()
         else:
             first |= {"start": self.starts, "end": self.ends}
+        if self.at is not None:
+            first["at"] = self.at
+            labels = ["prediction" if label in first else label for label in labels]
         if self.classes is not None:
             escaped = {name: _as_text(name) for name in {*self.classes}}
             first["prediction"] = map(escaped.get, self.classes)
@@ -186,6 +193,8 @@ def answer_in_batches(
                 tuple(part.files or map(str, batch.instances)),
             )
             outliers = join_outliers([*outliers, *answers.outliers])
+            columns = zip(*batch.spans, strict=True)
+            times = dict(zip(SPAN_FIELDS, columns, strict=False))
             held = Predictions(
                 answers.labels,
                 answers.values,
@@ -194,8 +203,9 @@ def answer_in_batches(
                 (*parts.notes, *batch.notes),
                 files * len(batch) if len(files) == 1 else files or None,
                 answers.detections,
-                starts=tuple(start for start, _ in batch.spans) or None,
-                ends=tuple(end for _, end in batch.spans) or None,
+                starts=times.get("start"),
+                ends=times.get("end"),
+                at=times.get("at"),
             )
             done += len(batch)
     if held is not None:
@@ -209,7 +219,7 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
     batches = [*pieces]
     by_row: dict[str, Any] = {
         name: tuple(item for batch in batches for item in getattr(batch, name) or ()) or None
-        for name in ("classes", "files", "objects", "starts", "ends")
+        for name in ("classes", "files", "objects", "starts", "ends", "at")
     }
     return replace(
         batches[0],

@@ -30,6 +30,7 @@ export const InstancePrediction = record({
   instance: optional(number),
   start: anything,
   end: anything,
+  at: anything,
   label: optional(anyText),
   labels: optional(listOf(anyText)),
   steps: optional(listOf(anything)),
