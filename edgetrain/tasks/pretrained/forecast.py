@@ -32,38 +32,44 @@ SPECIAL_DAYS: Final = [0, 5, 6]
 def build_network(settings: Windows) -> Model:
     """Return the model from a window to the first channel's later reading. Untrained, it repeats the last one."""
     window = Input(settings.shape)
-    channels = ops.transpose(window[:, :, : len(settings.channels)], (0, 2, 1))
-    last = channels[:, :, -1:]
+    channels = window[:, :, : len(settings.channels)]
+    last = channels[:, -1:]
     usual_change = _measure_usual_change(channels - last, min(settings.ahead, settings.length // 2))
     relative = (channels - last) / ops.maximum(usual_change, SMALLEST)
 
     filters = _Filters(settings)
-    series = layers.Flatten()(relative[:, :1])
+    series = layers.Flatten()(relative[:, :, :1])
     lags = _apply_filters(series, filters.list_lags())
     main = compress_change(_apply_filters(series, filters.list_main()), ops)
     main = ops.concatenate([main, compress_change(ops.min(series, 1, keepdims=True), ops)], 1)
     parts = [compress_change(lags, ops), ops.minimum(ops.maximum(lags, -MAX_PLAIN), MAX_PLAIN), main, ops.abs(main)]
     if len(settings.channels) > 1:
-        parts.append(compress_change(_apply_filters(relative[:, 1:], filters.list_for_others()), ops))
+        parts.append(compress_change(_filter_channels(relative[:, :, 1:], filters.list_for_others()), ops))
     if settings.has_calendar:
         parts += _apply_calendar(layers.Flatten()(window[:, -1:, -1:]), main, settings.ahead / settings.rate)
 
     features = layers.Concatenate()([layers.Flatten()(part) for part in parts])
     output = layers.Dense(1, kernel_initializer="zeros", name="change")(features)
-    forecast = compute_forecast(output, layers.Flatten()(usual_change[:, :1]), layers.Flatten()(last[:, :1]), ops)
+    forecast = compute_forecast(output, usual_change[:, 0, :1], last[:, 0, :1], ops)
     return Model(window, forecast, name="forecast")
 
 
 def _measure_usual_change(channels: Any, distance: int) -> Any:
-    """Return the mean change of [channels, length] between samples that are a distance apart."""
-    change = ops.mean(ops.abs(channels[:, :, distance:] - channels[:, :, :-distance]), 2, keepdims=True)
-    deviation = ops.mean(ops.abs(channels - ops.mean(channels, 2, keepdims=True)), 2, keepdims=True)
+    """Return the mean change of [length, channels] between samples that are a distance apart."""
+    change = ops.mean(ops.abs(channels[:, distance:] - channels[:, :-distance]), 1, keepdims=True)
+    deviation = ops.mean(ops.abs(channels - ops.mean(channels, 1, keepdims=True)), 1, keepdims=True)
     return change + DEVIATION_SHARE * deviation
 
 
 def _apply_filters(x: Any, filters: list[Array]) -> Any:
     """Return the weighted sum of the last axis for each filter."""
     return apply_fixed(layers.Dense(len(filters), use_bias=False, trainable=False), x, np.stack(filters, 1))
+
+
+def _filter_channels(x: Any, filters: list[Array]) -> Any:
+    """Apply the filters to each of [length, channels]. LiteRT's converter fails on a Dense layer behind a transposition."""
+    layer = layers.Conv2D(len(filters), (x.shape[1], 1), use_bias=False, trainable=False)
+    return apply_fixed(layer, layers.Reshape((*x.shape[1:], 1))(x), np.stack(filters, 1)[:, None, None])
 
 
 class _Filters:

@@ -53,9 +53,9 @@ def _compute_statistics(change: Any) -> list[Any]:
 
 def _compute_trends(level: Any, change: Any) -> list[Any]:
     """Return the rise of each channel's straight line over the window, and saturating random mixtures of levels and rises."""
-    ramp = np.linspace(-0.5, 0.5, change.shape[2])[:, None]
-    rise = apply_fixed(layers.Dense(1, use_bias=False), change, ramp / np.square(ramp).sum())
-    lines = layers.Concatenate()([layers.Flatten()(level), layers.Flatten()(rise)])
+    ramp = np.linspace(-0.5, 0.5, change.shape[2], dtype=np.float32)
+    rise = ops.mean(change * (ramp / np.square(ramp).mean()), 2)
+    lines = layers.Concatenate()([layers.Flatten()(level), rise])
     draws = np.random.RandomState(np.random.MT19937(1))
     kernel = draws.randn(lines.shape[1], MIXTURES) / np.sqrt(lines.shape[1])
     return [rise, apply_fixed(layers.Dense(MIXTURES, activation="tanh"), lines, kernel, draws.randn(MIXTURES) / 2)]

@@ -1,0 +1,131 @@
+"""The task that is generated for a forecast, and its examples. Each reading is its row's number, so a window shows its rows."""
+
+from datetime import timedelta
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from edgetrain import DataOptions
+from edgetrain.datasets.from_options import open_named_data
+from edgetrain.datasets.kinds import TaskRequest
+from edgetrain.datasets.logs.propose import propose_task
+from edgetrain.errors import UsageError
+from edgetrain.inputs.declarations import find_settings
+from edgetrain.tasks.registry import get_task_lazily
+
+
+def make_log(rows=111, step="h"):
+    return pd.DataFrame({"time": pd.date_range("2024-03-01", periods=rows, freq=step), "kwh": np.arange(rows)})
+
+
+@pytest.fixture
+def generate(tmp_path):
+    """Return a function from logs by their paths, and data options, to their new task and a function that opens them."""
+
+    def run(logs, **given):
+        for name, log in logs.items():
+            path = tmp_path / "logs" / f"{name}.csv"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            log.to_csv(path, index=False)
+        options = DataOptions(csv=tmp_path / "logs", **given)
+        file = tmp_path / "load.py"
+        request = TaskRequest(file=file, folder=open_named_data(options), options=options, say=print)
+        file.write_text(propose_task(request).source)
+        task = get_task_lazily(str(file), print)
+        return task, lambda **other: open_named_data(DataOptions(csv=options.csv, **given | other)).source(task)
+
+    return run
+
+
+def list_ends(part):
+    return part.x[:][:, -1, 0].tolist()
+
+
+@pytest.mark.parametrize(
+    ("step", "rows", "ahead", "expected"),
+    [
+        ("h", 600, "1h", (1, 168, 1)),
+        ("h", 600, timedelta(days=1), (24, 168, 1)),
+        ("h", 200, "2 rows", (2, 48, 1)),
+        ("15min", 2100, "1h", (4, 672, 5)),
+        ("s", 600, "10s", (10, 40, 1)),
+        ("D", 200, "1d", (1, 32, 1)),
+        ("MS", 200, "1row", (1, 32, 1)),
+    ],
+)
+def test_the_default_window_suits_the_rate_the_horizon_and_the_log(generate, step, rows, ahead, expected):
+    settings = find_settings(generate({"one": make_log(rows, step)}, ahead=ahead)[0])
+    assert (settings.ahead, settings.length, settings.hop) == expected
+    assert settings.has_calendar == (step != "MS")
+
+
+def test_the_label_is_the_first_channel_and_no_part_of_the_clock_is_one(generate):
+    time = make_log().time.dt
+    log = pd.DataFrame({"Date": time.date, "Hour": time.hour, "heat": np.sin(range(111)), "kwh": range(111)})
+    settings = find_settings(generate({"one": log}, ahead="1h", label_column="kwh")[0])
+    assert (settings.channels, settings.time_column, settings.rate) == (("kwh", "heat"), "Date+Hour", 1 / 3600)
+
+
+def test_the_latest_fifth_tests_and_no_training_label_is_in_its_future(generate):
+    train, test = generate({"one": make_log()[::-1]}, ahead="4h", window="8rows")[1]()
+    assert list_ends(test) == [*range(87, 107)]
+    assert list_ends(train) == [*range(7, 84)]
+    assert train.y.ravel().tolist() == [*range(11, 88)]
+
+
+def test_no_label_is_made_up_for_a_gap(generate):
+    (part,) = generate({"one": make_log(30).drop([20, 21])}, ahead="1h", window="8h", test_share=0)[1]()
+    assert part.y.ravel().tolist() == [*range(8, 20), *range(23, 30)]
+
+
+def test_rows_need_no_clock(generate):
+    train, test = generate({"one": make_log(108)[["kwh"]]}, ahead="1row", window="8rows", hop="10rows")[1]()
+    assert (list_ends(train), list_ends(test)) == ([*range(10, 90, 10)], [90, 100])
+
+
+def test_a_clients_daily_files_are_one_series_whatever_their_names(generate):
+    days = {f"home/{9 - day}": make_log()[24 * day : 24 * day + 25] for day in range(5)}
+    (part,) = generate(days, ahead="1h", window="2d", test_share=0)[1]()
+    assert list_ends(part) == [*range(47, 110)]
+
+
+def test_two_meters_of_one_client_stay_apart_and_both_test(generate):
+    logs = {"home/a": make_log(18), "home/b": make_log(18).assign(kwh=range(100, 118))}
+    source = generate(logs, ahead="1h", window="8h", sensors="none")[1]()
+    assert list_ends([*source][1]) == [15, 16, 115, 116]
+    assert source.notes == ["Clients whose logs cover the same period, and count as a series each: home"]
+
+
+@pytest.mark.parametrize(
+    ("log", "given", "message"),
+    [
+        (make_log(), {"ahead": "90min"}, "a row every 1 h: expected 1 to 4,096 whole steps"),
+        (make_log(), {"ahead": "1min"}, "a row every 1 h"),
+        (make_log(), {"ahead": "3"}, "or whole rows, such as 30rows"),
+        (make_log(), {"learn": "classes"}, "--learn classes cannot be combined with --ahead"),
+        (make_log().assign(heat=1.5), {}, "numbers in kwh, heat: expected --label-column"),
+        (make_log().assign(kwh="high"), {"label_column": "kwh"}, "expected a number to forecast"),
+        (make_log().assign(time=np.arange(111) * 15), {}, "has no unit: expected --rate"),
+    ],
+)
+def test_what_cannot_be_forecast_is_refused_with_a_remedy(generate, log, given, message):
+    with pytest.raises(UsageError, match=message):
+        generate({"one": log}, **{"ahead": "1h"} | given)
+
+
+@pytest.mark.parametrize(
+    ("other", "message"), [({"ahead": "2h"}, "has 1h"), ({"label_column": "heat"}, "forecasts kwh")]
+)
+def test_options_that_contradict_the_task_are_refused(generate, other, message):
+    _, open_logs = generate({"one": make_log().assign(heat=1.5)}, ahead="1h", label_column="kwh")
+    with pytest.raises(UsageError, match=message):
+        open_logs(**other)
+
+
+def test_a_new_task_without_a_horizon_labels_a_window_at_its_end(generate):
+    log = pd.DataFrame({"wear": np.sin(range(60)), "life": [*range(59, 0, -1), None]})
+    task, open_logs = generate({"one": log}, window="30rows", label_column="life", test_share=0)
+    (part,) = open_logs()
+    assert part.y.ravel().tolist() == [30, 15, 1]
+    assert find_settings(task).list_features() == ("label_at_end",)
