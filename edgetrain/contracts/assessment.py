@@ -11,11 +11,14 @@ from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 ASSESSMENT: Final = "assessment"
 #: Who holds the test examples.
 TestedBy = Literal["cloud", "devices", "sites", "files"]
+TimelineUnit = Literal["milliseconds", "seconds", "minutes", "hours", "days"]
 #: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage, which every device downloads.
 MAX_CONFUSED_CLASSES: Final = 20
 MAX_PUBLISHED_ROWS: Final = 30
 #: The most clients whose results are kept.
 MAX_LISTED_CLIENTS: Final = 100
+#: The most forecasts that are plotted over time: a week of hours.
+MAX_TIMELINE_ANSWERS: Final = 168
 
 #: Whole sentences that say why a figure may differ from what the served model does on new examples, each with its remedy.
 Caveats = Annotated[
@@ -98,6 +101,14 @@ class PlottedAnswers(Contract):
     answers: tuple[float, ...]
 
 
+class Timeline(PlottedAnswers):
+    """One client's latest test examples and their forecasts, in the order of time."""
+
+    times: tuple[float, ...] = Field(description="Counted from the first of them.")
+    unit: TimelineUnit
+    client: str | None = optional()
+
+
 class AnswerResults(Contract):
     """A model's results on test examples, beside those of the constant answer. What sites or devices do not share is empty."""
 
@@ -109,6 +120,16 @@ class AnswerResults(Contract):
     )
     baseline: dict[str, float] = Field(default_factory=dict, description="The same for the constant answer.")
     constant: str | None = optional("The constant answer, if it is a class.")
+    naive: dict[str, dict[str, float]] = Field(
+        default={},
+        exclude_if=lambda naive: not naive,
+        description="The errors of answers that need no model: a forecast's earlier readings, or a regression's best input.",
+    )
+    has_dates: bool = Field(
+        default=False,
+        exclude_if=lambda has_dates: not has_dates,
+        description="True if numbers are predicted from rows with dates, which a forecast may suit better.",
+    )
     intervals: dict[str, tuple[float, float]] = Field(
         default_factory=dict, description="For some metrics, the range that has the true value with 95 % confidence."
     )
@@ -149,6 +170,9 @@ class Assessment(AnswerResults):
         default={},
         exclude_if=lambda plotted: not plotted,
         description="For the first three `numbers`. In the API, only administrators get them.",
+    )
+    timeline: Annotated[Timeline | None, SINGLE_EXAMPLES] = optional(
+        "For a forecast. In the API, only administrators get it."
     )
     new_clients: AnswerResults | None = optional(
         "The results of folds of clients, each tested by a model without it. The other fields are then those of known clients."

@@ -27,6 +27,11 @@ def count_buckets(document: Mapping[str, Any] | None) -> int:
     return 0 if document is None else sum(entry["buckets"] for entry in document["columns"] if entry["kind"] == "text")
 
 
+def has_dates(document: Mapping[str, Any] | None) -> bool:
+    """Return whether one of the columns has dates or times."""
+    return document is not None and any(entry["kind"] == "date" for entry in document["columns"])
+
+
 def without_notations(document: Mapping[str, Any] | None) -> dict[str, Any] | None:
     """Return the part of a stored form that says what a model's inputs mean."""
     return None if document is None else {name: value for name, value in document.items() if name != NOTATIONS}

@@ -13,6 +13,9 @@ from edgetrain.contracts.tasks import Kind, TensorSpec
 AT_SITES: Final = "at-sites"
 #: The key in an index's `source` that asks runs to measure new clients by folds of clients.
 CLIENT_FOLDS: Final = "client_folds"
+#: The keys there which say that the examples are a forecast's, and that many rows of a table have the inputs of other readings.
+FORECASTS: Final = "forecasts"
+RECURRING_INPUTS: Final = "recurring_inputs"
 #: The caveat of every result on such data that has no folds.
 KNOWN_CLIENTS: Final = (
     "The test examples are those of clients that also train, so new clients may do much worse: "
@@ -135,6 +138,11 @@ class DataIndex(Contract):
     def has_client_folds(self) -> bool:
         """Return whether its models are meant for new clients, although all clients train (ADR 62)."""
         return CLIENT_FOLDS in self.source
+
+    @property
+    def has_recurring_inputs(self) -> bool:
+        """Return whether equal inputs occur at different times, so that they are no sign of a copy."""
+        return FORECASTS in self.source or RECURRING_INPUTS in self.source
 
     def list_caveats(self, base_version: int | None) -> tuple[str, ...]:
         """Return the caveats for a model that is this version or continues it; with None, for one that starts anew."""

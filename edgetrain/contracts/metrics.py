@@ -67,6 +67,8 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("mean_absolute_error mean_squared_error root_mean_squared_error", is_error=True),
     **_titled("mean_absolute_percentage_error mean_squared_logarithmic_error", is_error=True),
 }
+MAE: Final = "mean_absolute_error"
+RMSE: Final = "root_mean_squared_error"
 #: The names of the share of examples that get the right class.
 ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
 #: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if sites have added some.
@@ -142,3 +144,8 @@ def means_words(shown: Iterable[str], means: Collection[str], form: str = " ({})
 def heading_of(name: str, means: Collection[str]) -> str:
     """Return a metric's name, with a remark if it is one of the `means` over clients."""
     return name + means_words([name], means)
+
+
+def choose_naive_metric(first_metric: str) -> str:
+    """Return the error in which a task with this first metric is compared with naive answers."""
+    return MAE if SHORT_METRICS.get(first_metric, first_metric) == MAE else RMSE

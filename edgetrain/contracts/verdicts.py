@@ -13,7 +13,7 @@ class Verdict(Document):
     """How good a model is, in words (docs/runs.md#how-good-a-model-is)."""
 
     is_poor: bool = Field(
-        description="True for a poor detector, and for another model that does not beat the constant answer."
+        description="True for a poor detector, and for another model that does not beat the constant or a naive answer."
     )
     summary: str = Field(description="Its result, and on which examples.")
     training: str | None = Field(

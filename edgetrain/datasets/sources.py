@@ -88,6 +88,8 @@ class ClientSource(ABC):
     earlier_settings: Sequence[Mapping[str, Any]] = ()
     #: Whether it has found its files' sides under all of these settings. Known once the parts were read.
     has_traced_sides: bool = False
+    #: The hashes of the inputs that different readings share, and that are no copies. Known once the parts were read.
+    recurring_inputs: npt.NDArray[np.uint64] = np.empty(0, np.uint64)
     #: Whether training examples have weights.
     weighted: bool = False
     #: The number and the model of a version that was trained on such data: the data do not change that model.

@@ -118,3 +118,8 @@ def find_encoding_settings(task: TaskLike) -> InputSettings:
     """Return a task's `input_kind`, or `Arrays` if its columns or its shape say all about its stored examples."""
     settings = find_settings(task)
     return ARRAYS.settings() if settings is None or not get_kind(settings.kind).has_recordings else settings
+
+
+def is_forecast(task: TaskLike) -> bool:
+    """Return whether a task's label is a later reading of one of its inputs."""
+    return find_encoding_settings(task).is_forecast

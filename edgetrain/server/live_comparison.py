@@ -143,15 +143,15 @@ def measure_version(
     with fetch_files(models, version, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)) as folder:
         model_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
-        if not is_scaled:
-            x = convert_inputs(model_spec, test_spec, x, index.notes)
+        inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.notes)
         if test_spec.masked and model_spec.x != test_spec.x:  # padding masks are computed from inputs of `test_spec`
             raise NotComparable("its padding is in other inputs")
         if test_spec.own_metrics or test_spec.masked:
             shutil.copy(program_folder / keys.PROGRAM_FILE, folder)
 
         def measure_with(classes: Mapping[str, int | None] | None) -> Measured:
-            return measure(folder, test_spec, x, y, index.test_row_clients, classes, index.test_row_owners, deadline)
+            clients, owners = index.test_row_clients, index.test_row_owners
+            return measure(folder, test_spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
 
         try:
             measured = measure_by_names(measure_with, version.version, model_spec, test_spec)

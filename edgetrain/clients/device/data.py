@@ -200,8 +200,9 @@ class DataFolder:
     def _open(self, spec: TaskSpec | None) -> None:
         folder = open_owner_folder(self._path, self._settings, OWNER)
         # Whether examples are held out depends on the run.
+        hold_out = HoldOut(0, last=self._settings.test_last)  # `last` sorts rows by their time
         folder.options = replace(
-            folder.options, hold_out=HoldOut(0), has_share=False, validates=False, decoded=self._decoded
+            folder.options, hold_out=hold_out, has_share=False, validates=False, decoded=self._decoded
         )
         if spec is not None:
             self._keep(folder, spec)

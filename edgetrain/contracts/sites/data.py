@@ -28,7 +28,7 @@ class SiteData(Contract):
     )
     test_share: float = Field(default=0.2, ge=0, lt=1, description="Share of the examples for the test set.")
     test_last: bool = Field(
-        default=False, description="For series in tables or arrays: the last examples are the test set."
+        default=False, description="For series in tables or arrays: the latest examples are the test set."
     )
     test_by: Literal["content", "position"] = Field(
         default="content",

@@ -94,9 +94,11 @@ class Sides:
             self._decided.update(zip(keys[open_].tolist(), tested[open_].tolist(), strict=True))
         return tested
 
-    def describe_copies(self) -> list[str]:
-        """Return a note about the copies among all examples so far, if there are any."""
+    def describe_copies(self, recurring: Keys | None = None) -> list[str]:
+        """Return a note about the copies among all examples so far, if there are any. `recurring` inputs are no copies."""
         keys = np.sort(np.concatenate([np.empty(0, np.uint64), *self._keys]))
+        if recurring is not None:
+            keys = keys[~np.isin(keys, recurring)]
         copies = np.count_nonzero(keys[1:] == keys[:-1])
         if copies:
             return [f"Copies of other examples, which a random test set keeps on one side: {copies:,}"]

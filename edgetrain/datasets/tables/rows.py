@@ -23,8 +23,9 @@ from edgetrain.common.spool import Spool, SpooledArray
 from edgetrain.common.text.classes import note_other_classes
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.copies import Beginnings
-from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files
+from edgetrain.datasets.client_parts import Examples, join_parts, make_parts, repeat_files, take_rows
 from edgetrain.datasets.holdout.neighbours import Neighbours
+from edgetrain.datasets.holdout.recurrences import Recurrences
 from edgetrain.datasets.holdout.sides import Sides
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.owners import client_ids, divide_rows
@@ -33,6 +34,7 @@ from edgetrain.datasets.tables.contradictions import check_columns, check_label_
 from edgetrain.datasets.tables.differences import Differences
 from edgetrain.datasets.tables.encoder import EncodedTable, InputColumns, TableEncoder
 from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.row_times import RowClocks, order_by_time
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
 from edgetrain.inputs.tables.columns import Column, Columns, Date, Number
@@ -41,17 +43,18 @@ from edgetrain.inputs.tables.reading import read_table
 from edgetrain.inputs.tables.table import Table
 from edgetrain.tasks.base import Task
 
-#: Examples that wait for their client's turn.
-_Waiting = tuple[Array | SpooledArray, Array, Array | None]
+#: Examples that wait for their client's turn, and their times.
+_Waiting = tuple[Array | SpooledArray, Array, Array | None, Array | None]
 
 
 @dataclass(frozen=True)
 class _ClientRows:
-    """Some or all of a client's examples. `where` names their place in messages."""
+    """Some or all of a client's examples. `where` names their place in messages. They have `times` only if the latest are tested."""
 
     client: str
     where: str
     examples: Examples
+    times: Array | None = None
 
 
 @dataclass
@@ -62,6 +65,8 @@ class _Findings:
         remarks: what was skipped or changed, for the user.
         sides: which examples are for training and which for testing, also in earlier imports.
         neighbours: whether consecutive rows resemble each other, as in a log.
+        clocks: the columns that have each client's times.
+        recurrences: the inputs that readings at different times share.
         beginnings: the first rows of each table, by which a copy of a file is noticed.
         persons: each table's persons. Only a site or a device, which is a single client, has this and the next two.
         files: each table's file, with its number of examples.
@@ -71,6 +76,8 @@ class _Findings:
     remarks: Remarks
     sides: Sides
     neighbours: Neighbours
+    clocks: RowClocks
+    recurrences: Recurrences = field(default_factory=Recurrences)
     beginnings: Beginnings = field(default_factory=Beginnings)
     persons: list[Persons] = field(default_factory=list)
     files: list[tuple[Path | None, int]] = field(default_factory=list)
@@ -143,6 +150,8 @@ class TableSource(ClientSource):
             "hold_out": asdict(self._hold_out),
         }
         description |= {name: value for name, value in options.items() if value not in (None, (), {})}
+        if self._hold_out.last:
+            description["order"] = "time"  # imports in the order of the files have another id
         if len(self._form.learned) == 1:
             description["label_column"] = self._form.learned[0]
         if self._encoder.has_examples and not self._form.columns:
@@ -160,7 +169,8 @@ class TableSource(ClientSource):
         columns = None if inputs is None else inputs.columns
         if columns is not None and not self._form.columns:
             self.columns = columns.names  # the data set remembers the order that the first table has decided
-        findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), Neighbours(self._hold_out))
+        clocks = RowClocks(columns, self._form.learned)
+        findings = _Findings(self._tables.remarks(), Sides(self.earlier_sides), Neighbours(self._hold_out), clocks)
         self.origins = {"train": findings.origins}
         differences = Differences(self._task, columns, self._form.learned, are_owners=self.has_owners)
 
@@ -169,7 +179,9 @@ class TableSource(ClientSource):
         parts = (part for rows in clients for part in self._split_client(rows, findings))
         yield from parts if options.owner else differences.watch(parts)
 
-        self.notes = [*findings.remarks.sentences(), *differences.sentences(), *findings.sides.describe_copies()]
+        self.recurring_inputs = findings.recurrences.list_inputs()
+        copies = findings.sides.describe_copies(self.recurring_inputs)
+        self.notes = [*findings.remarks.sentences(), *differences.sentences(), *copies]
         self.caveats = []
         if not findings.persons:
             self.caveats = findings.neighbours.list_caveats(
@@ -192,7 +204,8 @@ class TableSource(ClientSource):
             skipped.update(encoded.skipped)
             if inputs is not None and encoded.examples is not None:
                 findings.add_table(encoded, encoded.examples, inputs.columns, self._tables)
-                for piece in _divide_table(encoded, encoded.examples, client):
+                times = self._read_times(encoded, encoded.examples, client, findings)
+                for piece in _divide_table(encoded, encoded.examples, client, times):
                     findings.neighbours.add_examples(*piece.examples[:2])
                     yield piece
             for remark, place in encoded.table.notes:
@@ -200,6 +213,19 @@ class TableSource(ClientSource):
         note_other_classes(skipped, findings.remarks)
         if self.columns:
             findings.remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
+
+    def _read_times(self, encoded: EncodedTable, examples: Examples, client: str, findings: _Findings) -> Array | None:
+        """Add a table's readings to the findings. Return their times, if the latest rows are tested."""
+        table = encoded.table
+        is_import = self._tables.options.owner is None
+        if not (is_import or self._hold_out.last):
+            return None
+        places = findings.clocks.find_places(client, table, encoded.client_place)
+        if places and is_import:
+            findings.recurrences.add_rows(*examples[:2], [table.columns[place] for place in places])
+            if self._task.kind == "regression":
+                findings.clocks.suggest_forecast(findings.remarks)
+        return findings.clocks.read_times(table, places, findings.remarks) if self._hold_out.last else None
 
     def _join_clients(self, pieces: Iterator[_ClientRows], findings: _Findings) -> Iterator[_ClientRows]:
         """Yield all examples of each client. Unless each has its own file or folder, this first reads all tables."""
@@ -210,23 +236,28 @@ class TableSource(ClientSource):
         if options.clients is None:
             by_name = _collect_by_name(pieces)
         else:
-            by_name = self._pool_and_divide(pieces, options.clients, findings.sides)
+            by_name = self._pool_and_divide(pieces, options.clients, findings)
         self._clients = len(by_name)
         ids = client_ids(by_name, findings.remarks)
         for name in sorted(by_name, key=ids.__getitem__):
-            yield _ClientRows(
-                ids[name], f"client {name}", join_parts([(x[:], y, weights) for x, y, weights in by_name.pop(name)])
-            )
+            times = _join_times([times for *_, times in by_name[name]])
+            examples = join_parts([(x[:], y, weights) for x, y, weights, _ in by_name.pop(name)])
+            yield _ClientRows(ids[name], f"client {name}", examples, times)
 
-    def _pool_and_divide(self, pieces: Iterator[_ClientRows], clients: int, sides: Sides) -> dict[str, list[_Waiting]]:
+    def _pool_and_divide(
+        self, pieces: Iterator[_ClientRows], clients: int, findings: _Findings
+    ) -> dict[str, list[_Waiting]]:
         """Return the examples of all tables, divided among this number of made-up clients."""
-        of_tables = [piece.examples for piece in pieces]
+        of_tables = [*pieces]
         if not of_tables:
             return {}
-        pooled = join_parts(of_tables)
+        pooled = join_parts([piece.examples for piece in of_tables])
+        times = _join_times([piece.times for piece in of_tables])
         of_tables.clear()
+        if (order := order_by_time(times, findings.remarks)) is not None:
+            pooled = _select_rows(pooled, order)
         labels = pooled[1]
-        sides.pooled = len(labels)
+        findings.sides.pooled = len(labels)
         if self._task.kind != "regression":
             labels = labels.astype(np.int64)
         divided = divide_rows(labels, clients, self._tables.options.alpha, self._hold_out)
@@ -238,7 +269,11 @@ class TableSource(ClientSource):
         hold_out = replace(self._hold_out, clients=self._clients)
         persons = np.concatenate(findings.persons) if findings.persons else None
         files = repeat_files(findings.files) if findings.files else None
-        return make_parts(self._task, rows.client, rows.where, rows.examples, hold_out, findings.sides, persons, files)
+        examples = rows.examples
+        if (order := order_by_time(rows.times, findings.remarks)) is not None:
+            examples = _select_rows(examples, order)
+            persons, files = take_rows(persons, order), take_rows(files, order)
+        return make_parts(self._task, rows.client, rows.where, examples, hold_out, findings.sides, persons, files)
 
 
 def _allow_gaps(encoding: Columns) -> Columns:
@@ -252,13 +287,13 @@ def _allow_gaps(encoding: Columns) -> Columns:
     return Columns(*columns)
 
 
-def _divide_table(encoded: EncodedTable, examples: Examples, client: str) -> Iterator[_ClientRows]:
+def _divide_table(encoded: EncodedTable, examples: Examples, client: str, times: Array | None) -> Iterator[_ClientRows]:
     """Yield a table's examples by the clients in its column. Without one, all belong to `client`."""
     if encoded.client_place is None:
-        yield _ClientRows(client, encoded.table.where, examples)
+        yield _ClientRows(client, encoded.table.where, examples, times)
         return
     for name, rows in group_rows(encoded.table, encoded.client_place):
-        yield _ClientRows(name, encoded.table.where, _select_rows(examples, rows))
+        yield _ClientRows(name, encoded.table.where, _select_rows(examples, rows), take_rows(times, rows))
 
 
 def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
@@ -266,20 +301,27 @@ def _join_consecutive(pieces: Iterator[_ClientRows]) -> Iterator[_ClientRows]:
     for client, group in groupby(pieces, key=lambda piece: piece.client):
         own = list(group)
         where = own[0].where if len(own) == 1 else f"client {client}"
-        yield _ClientRows(client, where, join_parts([piece.examples for piece in own]))
+        times = _join_times([piece.times for piece in own])
+        yield _ClientRows(client, where, join_parts([piece.examples for piece in own]), times)
+
+
+def _join_times(parts: list[Array | None]) -> Array | None:
+    """Return the times of all parts. Either all have times, or none."""
+    known = [times for times in parts if times is not None]
+    return np.concatenate(known) if known else None
 
 
 def _collect_by_name(pieces: Iterator[_ClientRows]) -> dict[str, list[_Waiting]]:
     by_name = defaultdict[str, list[_Waiting]](list)
     spool = Spool()
     for piece in pieces:
-        by_name[piece.client].append(_put_aside(piece.examples, spool))
+        by_name[piece.client].append(_put_aside(piece.examples, spool, piece.times))
     return by_name
 
 
-def _put_aside(examples: Examples, spool: Spool) -> _Waiting:
+def _put_aside(examples: Examples, spool: Spool, times: Array | None = None) -> _Waiting:
     x, y, weights = examples
-    return spool.put(x), y, weights
+    return spool.put(x), y, weights, times
 
 
 def _select_rows(examples: Examples, rows: Array) -> Examples:

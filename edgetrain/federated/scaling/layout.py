@@ -69,15 +69,9 @@ def find_layout(spec: TaskSpec) -> Layout:
         size = spec.seen.size
         has_silence = find_kind(spec).has_silence
         return Layout(np.arange(size), np.zeros(size), np.ones(size), np.arange(0), labels, has_silence=has_silence)
-    from edgetrain.inputs.tables.columns import Number
-
-    places, gapped, at = list[int](), list[int](), 0
-    for column in columns.columns:
-        if isinstance(column, Number):
-            if column.gaps:
-                gapped.append(len(places))
-            places.append(at)
-        at += len(column.scales) + column.gaps
+    numbers = columns.locate_numbers()
+    places = [*numbers]
+    gapped = [at for at, column in enumerate(numbers.values()) if column.gaps]
     means, deviations = np.array(columns.means)[places], np.sqrt(columns.variances)[places]
     if spec.features is not None:  # the frozen layers have normalised them
         means, deviations = np.zeros_like(means), np.ones_like(deviations)

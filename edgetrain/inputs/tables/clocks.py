@@ -52,6 +52,13 @@ def are_unix_times(values: Array) -> bool:
     return any(UNIX_TIMES[0] < low / unit and high / unit < UNIX_TIMES[1] for unit in UNITS)
 
 
+def are_compact_dates(values: Array) -> bool:
+    """Return whether all numbers could be dates such as 20241231."""
+    month, day = values // 100 % 100, values % 100
+    is_date = (values >= 19000101) & (values <= 21001231) & (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
+    return bool(is_date.all())
+
+
 def is_in_order(times: Array, clients: Array | None = None) -> bool:
     """Return whether each client's rows begin with the oldest, or with the newest."""
     steps = _compute_steps(times, clients)

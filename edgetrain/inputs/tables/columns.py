@@ -216,6 +216,16 @@ class Columns:
         """Return how many inputs are hashed words."""
         return sum(column.buckets for column in self.columns if isinstance(column, Text))
 
+    def locate_numbers(self) -> dict[int, Number]:
+        """Return the columns of numbers by their position among the inputs."""
+        numbers: dict[int, Number] = {}
+        place = 0
+        for column in self.columns:
+            if isinstance(column, Number):
+                numbers[place] = column
+            place += len(column.scales) + column.gaps
+        return numbers
+
     def drop_added(self, x: Array) -> Array:
         """Return examples as the task's first version encoded them; `x` itself if no input, or every input, was added."""
         added, kept = {*self.added}, list[bool]()

@@ -10,7 +10,7 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_words import option
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, read_cell_text
-from edgetrain.inputs.tables.clocks import are_unix_times, is_clock
+from edgetrain.inputs.tables.clocks import are_compact_dates, are_unix_times, is_clock
 from edgetrain.inputs.tables.table import Table
 
 #: Names of columns that number the rows in databases and spreadsheets. (NO is a gas.)
@@ -43,10 +43,7 @@ def not_measured(table: Table, place: int, *, is_strict: bool = False) -> str | 
         return "it is an index or an id"
     if not (np.abs(values) > EXACT).all():
         return None
-    month, day = values // 100 % 100, values % 100
-    are_days = (
-        (values >= 19000101) & (values <= 21001231) & (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
-    ).all()
+    are_days = are_compact_dates(values)
     are_times = not is_strict and (steps >= 0).all() and are_unix_times(values)
     is_too_long = 2 * len(np.unique(values.astype(np.float32))) <= count
     return f"it has dates, times or ids, such as {values[0]:.0f}" if are_days or are_times or is_too_long else None

@@ -1,5 +1,6 @@
 """Say in words how good a model is that answers with classes, labels or numbers."""
 
+import math
 from collections.abc import Mapping
 from typing import Final
 
@@ -10,6 +11,7 @@ from edgetrain.contracts.assessment import AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
+from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 
 #: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
@@ -17,6 +19,9 @@ STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
 RARE: Final = 0.25
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
+#: With so many test examples, a model of numbers is poor if its confidence interval includes the constant answer's error.
+MANY_EXAMPLES: Final = 500
+FORECAST: Final = "If the rows are readings over time, forecast them from their past: use a new task name and, for example, `--ahead 1h`."
 PRIVATE: Final = (
     "A private run publishes nothing else about its test examples, so the constant answer's score is unknown."
 )
@@ -101,20 +106,34 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
     answer = "the best constant answer" if found.constant is None else f'always answering "{found.constant}"'
     if judged != name or value is None:
         result += f", and its {name_metric(judged)} is {own}{_describe_interval(found, judged)}"
-    is_poor = metric_of(judged).worsening(found.scores[judged], found.baseline[judged]) > -ROUNDING
+    is_no_better = metric_of(judged).worsening(found.scores[judged], found.baseline[judged]) > -ROUNDING
+    low, high = found.intervals.get(judged, (1, 0))
+    is_in_doubt = not is_no_better and low <= found.baseline[judged] <= high
+    has_many_numbers = bool(found.numbers) and found.examples >= MANY_EXAMPLES and not found.clients
+    scores = found.scores if value is None else {name: value, **found.scores}
+    naive = compare_with_naive(scores, found)
+
     faults: list[str] = []
-    if is_poor:
-        faults.append(f"is no better than {answer} ({name_metric(judged)} {own} and {constant})")
+    figures = f"({name_metric(judged)} {own} and {constant})"
+    if is_no_better:
+        faults.append(f"is no better than {answer} {figures}")
+    elif is_in_doubt and has_many_numbers:
+        faults.append(f"is not clearly better than {answer} {figures}")
+    if naive is not None and naive.is_lost:
+        faults.append(naive.describe_loss())
+    is_poor = bool(faults)
     if found.never_given:
         faults.append(f"never answers {listed(found.never_given)}")
-    low, high = found.intervals.get(judged, (1, 0))
-    doubt = ""
-    if not is_poor and low <= found.baseline[judged] <= high:
-        doubt = f", which so few {'clients' if found.clients else 'examples'} cannot rule out"
+
+    result += f"; {answer} gives {constant}"
+    if is_in_doubt and not has_many_numbers:
+        result += f", which so few {'clients' if found.clients else 'examples'} cannot rule out"
+    if naive is not None:
+        result += f", and {naive.describe(judged)}"
     return Verdict(
         is_poor=is_poor,
-        summary=f"{result}; {answer} gives {constant}{doubt}.{_describe_weakest(found)}",
-        advice=_advise(found, judged, remedy) if faults else None,
+        summary=f"{result}.{_describe_weakest(found)}",
+        advice=_advise(found, judged, remedy, naive) if faults else None,
         warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
     )
 
@@ -151,13 +170,17 @@ def _explain_missing_counts(found: AnswerResults) -> str:
     )
 
 
-def _advise(found: AnswerResults, judged: str, remedy: str) -> str:
+def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparison | None) -> str:
     if found.untrained:
         return f"Add training examples of {listed(found.untrained)}, or check the spelling: longer training cannot replace them."
     if found.constant is not None and found.baseline.get("accuracy") == 1:
         return (
             "All test examples have the same class, so no model can beat the constant answer: choose another test set."
         )
+    if found.has_dates:
+        return f"{FORECAST} Otherwise try {remedy}."
+    if naive is not None and naive.is_lost and naive.error < found.baseline.get(naive.metric, math.inf):
+        return f"Try {remedy}, or use that answer in place of a model."
     if found.numbers:
         return f"Try {remedy}, and check that the inputs say something about the labels; a network needs them scaled."
     scores, baseline = found.scores, found.baseline

@@ -54,11 +54,13 @@ def measure(
     classes: Mapping[str, int | None] | None = None,
     owners: Sequence[str] = (),
     deadline: float = math.inf,
+    stored_x: Array | None = None,
 ) -> Measured:
     """Measure the `model.tflite` in `folder` on examples in its task's format, by the metrics that `spec` names.
 
     For `clients` and `owners` see `assess_answers`. If the model has other `classes` than `spec`, these are
     its own, each with its position in `spec` or None. The task's own metrics are then left out: they are functions of other classes.
+    If `x` was converted for a model with other inputs, `stored_x` has the examples as `spec` describes them.
 
     Raises:
         ProgramInvalid: it is not a model of this task.
@@ -84,7 +86,8 @@ def measure(
     if spec.own_metrics or spec.masked:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
         own, counted = program.measure, program.counted(x)
-    return measure_answers(spec, answers, y, clients, classes, owners=owners, own=own, counted=counted)
+    inputs = x if stored_x is None else stored_x
+    return measure_answers(spec, answers, y, clients, classes, x=inputs, owners=owners, own=own, counted=counted)
 
 
 def _yield_until(x: Array, deadline: float) -> Iterator[Array]:
@@ -119,6 +122,7 @@ def measure_answers(
     clients: Sequence[int] = (),
     classes: Mapping[str, int | None] | None = None,
     *,
+    x: Array | None = None,
     owners: Sequence[str] = (),
     own: Measure | None = None,
     counted: Array | None = None,
@@ -135,7 +139,9 @@ def measure_answers(
         answers = answers[..., : len(spec.labels)]
     metrics = scores_of(spec, reduce_to_two(answers, y) if is_binary and further else answers, y, own, counted)
     by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
-    return Measured(metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners))
+    return Measured(
+        metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners, x)
+    )
 
 
 def answers_of(model: bytes, x: Iterable[Array], preferred: str | None = None) -> Array:

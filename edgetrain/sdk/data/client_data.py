@@ -14,14 +14,14 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
-from edgetrain.contracts.datasets import CLIENT_FOLDS
+from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, RECURRING_INPUTS
 from edgetrain.datasets.boxes.images import GENERATED
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
-from edgetrain.datasets.holdout.overlap import count_shared_rows, describe_shared
+from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared
 from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid
-from edgetrain.inputs.declarations import describe_encoding
+from edgetrain.inputs.declarations import describe_encoding, is_forecast
 from edgetrain.models.detection.model_choice import MODEL_REASON
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
@@ -74,7 +74,7 @@ class _Import:
     client_tests: dict[str, ClientData] = field(default_factory=dict)
     #: Client -> number of its training examples by label.
     labels: dict[str, Counts] = field(default_factory=dict)
-    #: The hashes of the training examples; None for generated data, and for images, whose readers count copies.
+    #: The hashes of the training examples; None for generated data, for forecasts, and for images, whose readers count copies.
     trained: list[Keys] | None = None
 
     def put(self, part: ClientPart) -> ClientPart | None:
@@ -208,9 +208,9 @@ class _SideEmpty(Exception):
 def _draws(task: Task, settings: Mapping[str, Any]) -> bool:
     """Return whether a source with this description draws examples in a way that heeds their earlier sides."""
     hold_out = settings.get("hold_out")
-    return hold_out is not None and (
-        task.kind == "detection" or ("by" in hold_out and hold_out["share"] > 0 and not hold_out["last"])
-    )
+    if hold_out is None or is_forecast(task):
+        return False
+    return task.kind == "detection" or ("by" in hold_out and hold_out["share"] > 0 and not hold_out["last"])
 
 
 def _store_dataset(
@@ -234,9 +234,10 @@ def _store_dataset(
     done = _Import(data, task.name, dataset_id, existing, encoding, images)
     if images is not None or source.kind == ImageClassFolders.kind:  # a function holds them in memory
         test_examples = min(test_examples, max(1, limits.MEASURED_IMAGES_BYTES // task.x.size))
-    elif source.kind != GENERATED:
+    elif source.kind != GENERATED and not is_forecast(task):
         done.trained = []
-    tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
+    tests = HeldOutSample(test_examples, seed, are_forecasts=is_forecast(task))
+    validations = HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_store_parts(done, source, check)):
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
@@ -246,7 +247,12 @@ def _store_dataset(
     for part, entries in parts:
         if not entries:
             raise _SideEmpty(part)
-    shared = count_shared_rows(done.trained, tests.arrays()[0]) if done.trained else 0
+    shared, recurring_share = 0, 0.0
+    if done.trained:
+        trained = np.concatenate(done.trained)
+        is_recurring = np.isin(trained, source.recurring_inputs)
+        shared = count_shared_rows([trained[~is_recurring]], tests.arrays()[0])
+        recurring_share = float(is_recurring.mean())
     notes, caveats = describe_shared(shared, len(tests))
     index = DataIndex(
         task=task.name,
@@ -269,6 +275,8 @@ def _store_dataset(
             "imported_with": __version__,
             **({IMPORT_OPTIONS: list(source.import_options)} if source.import_options else {}),
             **({CLIENT_FOLDS: True} if source.has_client_folds else {}),
+            **({FORECASTS: True} if is_forecast(task) else {}),
+            **({RECURRING_INPUTS: True} if recurring_share >= MIN_CAVEAT_SHARE else {}),
             **({TRACED: True} if source.has_traced_sides else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
         },

@@ -8,6 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
+from edgetrain.contracts.assessment import MAX_TIMELINE_ANSWERS
 from edgetrain.datasets.sources import Rows
 
 #: Number of examples to read at a time.
@@ -19,9 +20,12 @@ class HeldOutSample:
 
     Each example gets a random number from the seed and its client's name, and those with the smallest numbers are kept (bottom-k
     sampling). So the sample does not depend on the order of the clients, and at most `most` examples are in memory.
+
+    If they `are_forecasts`, the sample keeps their order, and the first client's part ends with consecutive examples, which reports plot.
     """
 
-    def __init__(self, most: int, seed: int) -> None:
+    def __init__(self, most: int, seed: int, *, are_forecasts: bool = False) -> None:
+        self._are_forecasts = are_forecasts
         self._most, self._seed = most, seed
         #: A heap of the kept examples, whose first one is dropped next: minus its draw, minus its number, and its row in `_kept`.
         self._heap: list[tuple[float, int, int]] = []
@@ -39,6 +43,8 @@ class HeldOutSample:
         if not self._kept:  # the operating system allocates memory only when it is written
             self._kept = [np.empty((self._most, *array.shape[1:]), array.dtype) for array in (x, y)]
         draws = np.random.default_rng([self._seed, int.from_bytes(client.encode())]).random(len(y))
+        if self._are_forecasts and not self._added:
+            draws = _favour_latest(draws)
         places: dict[int, int] = {}
         for row in np.argsort(draws, kind="stable")[: self._most].tolist():
             rank = -float(draws[row]), -(self._added + row)
@@ -61,23 +67,35 @@ class HeldOutSample:
 
     def list_clients(self) -> tuple[int, ...]:
         """Return the client of each row of `arrays`, numbered in the order in which they were added."""
-        return tuple(bisect_right(self._ends, -number) for _, number, _ in sorted(self._heap, reverse=True))
+        return tuple(bisect_right(self._ends, -number) for _, number, _ in self._sort_kept())
 
     def list_owners(self) -> tuple[str, ...]:
         """Return the name of each row's client; nothing if no row has one."""
         return tuple(self._names[number] for number in self.list_clients()) if any(self._names) else ()
 
     def arrays(self) -> tuple[Array, Array]:
-        """Return the sample in random order."""
+        """Return the sample, which is in random order unless it has forecasts."""
         if not self._kept:
             raise ValueError("the sample has no examples")
         x, y = (array[: len(self)] for array in self._kept)
-        ranked = sorted(self._heap, reverse=True)
+        ranked = self._sort_kept()
         order = np.array([place for _, _, place in ranked], np.int64)
         _reorder(x, order)
         _reorder(y, order)
-        self._heap = [(draw, number, place) for place, (draw, number, _) in enumerate(ranked)][::-1]
+        self._heap = sorted((draw, number, place) for place, (draw, number, _) in enumerate(ranked))
         return x, y
+
+    def _sort_kept(self) -> list[tuple[float, int, int]]:
+        """Return the heap's entries in the order of the sample's rows."""
+        if self._are_forecasts:
+            return sorted(self._heap, key=lambda entry: -entry[1])
+        return sorted(self._heap, reverse=True)
+
+
+def _favour_latest(draws: Array) -> Array:
+    """Move a client's smallest draws to its last examples. It keeps its share of the sample."""
+    smallest = np.argsort(draws)[:MAX_TIMELINE_ANSWERS]
+    return np.concatenate([np.delete(draws, smallest), draws[smallest[::-1]]])
 
 
 def _reorder(array: Array, order: npt.NDArray[np.int64]) -> None:

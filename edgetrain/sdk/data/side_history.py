@@ -15,6 +15,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, TaskSpec, TrainingRecord
+from edgetrain.contracts.datasets import FORECASTS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
 from edgetrain.sdk.cloud.federation import Federation
@@ -48,6 +49,10 @@ KEPT: Final = (
 OTHER_SETTINGS: Final = (
     "The task's `input_kind` has changed, so recordings may have changed sides, and models of other imports may have trained on test "
     "examples: compare versions on new files, with `edgetrain evaluate --data`."
+)
+LONGER_TEST: Final = (
+    "The test period has grown, or has other clients, so models of other imports may have trained on a part of it: "
+    "compare versions on new files, with `edgetrain evaluate --data`."
 )
 RESTORED: Final = (
     "An erased client is back, whose sides are forgotten, so models of other imports may have trained on its test examples: "
@@ -111,6 +116,8 @@ class SideHistory:
 
         `is_excluded`: its import has kept them out of the test set, so nothing is said if they cannot be counted.
         """
+        if FORECASTS in index.source:
+            return [LONGER_TEST] if self._had_shorter_test(data, index) else []
         caveats: list[str] = []
         if {*self.unreadable} - {index.dataset_id}:
             caveats.append(UNREADABLE)
@@ -132,6 +139,17 @@ class SideHistory:
             if clients is None or any(one.client in clients for one in earlier.clients):
                 others.append(earlier.encoding.input_settings)
         return others
+
+    def _had_shorter_test(self, data: ObjectStore, index: DataIndex) -> bool:
+        """Return whether a model has trained on a larger share of a tested client's log than a data set of forecasts does."""
+        tested_whole = set(index.source.get("test_clients", ()))
+        for dataset_id in set(self.datasets):
+            earlier = find_dataset(data, index.task, dataset_id)
+            if earlier is None:
+                continue
+            if _get_share(earlier) < _get_share(index) or any(one.client in tested_whole for one in earlier.clients):
+                return True
+        return False
 
     def _had_other_settings(self, data: ObjectStore, index: DataIndex) -> bool:
         """Return whether a model has trained on a tested client's files with other input settings, which give other examples."""
@@ -226,6 +244,11 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
         if spec is not None and (columns := spec.preprocessing.get(TABLE_COLUMNS)) and columns not in known.columns:
             known = replace(known, columns=(columns, *known.columns))
     return SideHistory(known, tuple(datasets), (*history.uses, *(use.key for use in uses)), tuple(unreadable))
+
+
+def _get_share(index: DataIndex) -> float:
+    """Return the share of each client's examples that an import was asked to hold out."""
+    return float(index.source.get("hold_out", {}).get("share", 0))
 
 
 def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> bool:

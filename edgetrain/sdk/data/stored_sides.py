@@ -77,7 +77,7 @@ def count_trained_tests(data: ObjectStore, index: DataIndex, known: KnownSides) 
         found, _, fingerprints = _identify_images(data, index, index.pictures.test, known)
         return int(known.find(found, fingerprints)["trained"].sum()), len(found)
     x = _read_tensors(data, index.test)["x"]
-    if not len(list_telling_keys(x, count_examples(index))):
+    if index.has_recurring_inputs or not len(list_telling_keys(x, count_examples(index))):
         return None
     return int(find_trained(known, x, count_examples(index)).sum()), len(x)
 

@@ -250,10 +250,10 @@ def _measure_other_labels(
         return measure_detections(spec, detections_in(program.spec, answers), y, min_score, classes)
     if isinstance(program, SelfTrainingProgram):  # it answers with a row for each step
         return measure_answers(
-            spec, answers.reshape(len(x), *spec.steps, -1), y, _number_clients(clients), classes, owners=clients
+            spec, answers.reshape(len(x), *spec.steps, -1), y, _number_clients(clients), classes, x=x, owners=clients
         )
     return measure_answers(
-        spec, answers, y, _number_clients(clients), classes, owners=clients, counted=program.counted(x)
+        spec, answers, y, _number_clients(clients), classes, x=x, owners=clients, counted=program.counted(x)
     )
 
 

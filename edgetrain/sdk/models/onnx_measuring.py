@@ -15,13 +15,12 @@ from edgetrain.common.cores import usable_cores
 from edgetrain.common.text.figures import counted
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.metrics import ACCURACIES
+from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE
 from edgetrain.contracts.onnx_checks import OnnxCheck, OnnxScores
 from edgetrain.contracts.predictions import OnnxSpec
 from edgetrain.errors import DataInvalid, PermanentError
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.inference.predictor import Predictor
-from edgetrain.models.runtime.metrics.assessing import MAE, RMSE
 from edgetrain.models.runtime.metrics.evaluation import Tested, detections_in, evaluated, infer_answers, predicted
 from edgetrain.models.runtime.metrics.tallies import ROWS, assess_tally, metrics_of, tally_answers
 from edgetrain.models.runtime.own_data import as_array

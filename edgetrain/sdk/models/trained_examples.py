@@ -8,7 +8,7 @@ import numpy as np
 from botocore.exceptions import ClientError
 
 from edgetrain import keys, limits
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import DataIndex, Manifest
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import KnownSides
 from edgetrain.datasets.holdout.overlap import list_telling_keys
@@ -53,11 +53,17 @@ class TrainingData:
         known, is_complete = KnownSides(), not any(one and "sites" in one.lineage for one in versions)
         for dataset_id in {None if one is None else one.lineage.get("dataset_id") for one in versions}:
             index, sides = None if dataset_id is None else find_dataset(self.data, version.task, dataset_id), None
-            if index is not None and index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples:
+            if index is not None and _can_be_searched(index):
                 sides = find_sides(self.data, index, known, is_trained=True)
                 is_complete &= index.dataset_id == dataset_id and not index.erased
             known, is_complete = (known, False) if sides is None else (known.merge(sides), is_complete)
         return known, is_complete
+
+
+def _can_be_searched(index: DataIndex) -> bool:
+    """Return whether a data set is small enough to be read, and its examples can be recognised by their inputs."""
+    is_small = index.test.size * count_examples(index) <= MAX_BYTES * index.test_examples
+    return is_small and not index.has_recurring_inputs
 
 
 def _count_trained(known: KnownSides, part: ClientPart) -> int:

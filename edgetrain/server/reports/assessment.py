@@ -4,10 +4,11 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.common.text.figures import NO_BREAK, format_percent
-from edgetrain.contracts.assessment import AnswerResults, Assessment, PlottedAnswers, WorstExample
+from edgetrain.contracts.assessment import AnswerResults, Assessment, PlottedAnswers, Timeline, WorstExample
+from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.server.reports import numbers, seen_images
-from edgetrain.server.reports.charts import draw_answers
+from edgetrain.server.reports.charts import Chart, Line, draw, draw_answers
 from edgetrain.server.reports.markup import Markup, element, table
 from edgetrain.server.reports.sections import section, shown_of
 from edgetrain.server.reports.seen_images import ShownInput
@@ -19,7 +20,7 @@ MAX_ROWS: Final = 250
 def assessment_tables(found: Assessment) -> list[Markup]:
     """Build the tables and plots of a model's results. Those for new clients come first."""
     if found.new_clients is None:
-        return _build_tables(found, found.plotted)
+        return _build_tables(found, found.plotted, found.timeline)
     return [
         element("h3", "New clients"),
         *_build_tables(found.new_clients, {}),
@@ -28,21 +29,44 @@ def assessment_tables(found: Assessment) -> list[Markup]:
     ]
 
 
-def _build_tables(found: AnswerResults, plotted: Mapping[str, PlottedAnswers]) -> list[Markup]:
+def _build_tables(
+    found: AnswerResults, plotted: Mapping[str, PlottedAnswers], timeline: Timeline | None = None
+) -> list[Markup]:
     """Build a table of the classes and the confusion matrix, or plots and a table of the numbers' errors, as far as they are known."""
     parts = (
         (found.classes, _tabulate_classes),
         (found.confusion, _tabulate_confusion),
         (found.numbers, _tabulate_errors),
+        (len(found.naive) > 1, _tabulate_naive),
     )
     tables = [build(found) for rows, build in parts if rows]
     plots = [
         draw_answers(name, one.truths, one.answers, f"chart-answers-{number}")
         for number, (name, one) in enumerate(plotted.items())
     ]
+    if timeline is not None:
+        return [
+            element("div", _draw_timeline(timeline), plots, class_="charts"),
+            element("div", tables, class_="charts"),
+        ]
     if len(plots) == 1:  # its narrow table fits next to it
         return [element("div", plots, tables, class_="charts")]
     return [element("div", plots, class_="charts"), *tables] if plots else tables
+
+
+def _draw_timeline(timeline: Timeline) -> Markup:
+    times, truths = timeline.times, timeline.truths
+    whose = "" if timeline.client is None else f" of {timeline.client}"
+    chart = Chart(
+        title=f"The latest forecasts{whose}",
+        description=f"{len(times)} forecasts over time, for true values from {numbers.plain(min(truths))} to {numbers.plain(max(truths))}.",
+        lines=[
+            Line("true value", [*zip(times, truths, strict=True)]),
+            Line("forecast", [*zip(times, timeline.answers, strict=True)]),
+        ],
+        x_title=timeline.unit,
+    )
+    return element("div", draw(chart, "chart-timeline"), class_="timeline")
 
 
 def title_of_examples(verdict: Verdict | None) -> str:
@@ -113,6 +137,11 @@ def _tabulate_confusion(found: AnswerResults) -> Markup:
     return element(
         "div", table(caption, ["correct", *names], rows, numbers=range(1, len(names) + 1)), class_="confusion"
     )
+
+
+def _tabulate_naive(found: AnswerResults) -> Markup:
+    rows = [[name, numbers.plain(errors[MAE]), numbers.plain(errors[RMSE])] for name, errors in found.naive.items()]
+    return table("Errors of the naive answers", ["answer", "mean absolute error", "RMSE"], rows, numbers=range(1, 3))
 
 
 def _tabulate_errors(found: AnswerResults) -> Markup:

@@ -36,7 +36,8 @@ section{background:var(--card);border:1px solid var(--edge);border-radius:.6rem;
 .facts div{display:grid;grid-template-columns:13rem 1fr;gap:.5rem;border-top:1px solid var(--edge);padding:.3rem 0}
 .facts dt{color:var(--soft)}.facts dd{margin:0;min-width:0}
 @media (max-width:26rem){.facts div{grid-template-columns:1fr;gap:0}}
-.charts+.scroller{margin-top:1rem}
+.timeline .line path{stroke-width:1.2}
+.charts+.scroller,.charts+.charts{margin-top:1rem}
 @media (max-width:26rem){svg text{font-size:13px}}
 .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(100%,19rem),1fr));gap:1rem}
 .pairs{grid-template-columns:repeat(auto-fit,minmax(min(100%,26rem),1fr))}td .badges{margin:0}

@@ -16,6 +16,7 @@ from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.results import add_caveats
 from edgetrain.inputs.declarations import find_encoding_settings
 from edgetrain.models.runtime.metrics.client_folds import FoldClient, assess_folds
+from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, join_naive_answers
 from edgetrain.models.runtime.own_data import as_array
 from edgetrain.models.runtime.programs import Program
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -122,17 +123,22 @@ class _FeatureReader:
         """Return a client that is tested on both of its parts, without the noisy copies of its training examples."""
         name = self._program.spec.y[0].name
         group = 1 + find_encoding_settings(self._program.spec).count_copies()
-        x, y = self._read_part(member, group)
+        x, y, own_naive = self._read_part(member, group)
         features = [x[::group]]
         labels = [y[name][::group]]
+        naive = [own_naive]
         if test is not None:
-            test_x, test_y = self._read_part(test, 1)
+            test_x, test_y, test_naive = self._read_part(test, 1)
             features.append(test_x)
             labels.append(test_y[name])
-        return FoldClient(x, y, np.concatenate(features), np.concatenate(labels))
+            naive.append(test_naive)
+        return FoldClient(x, y, np.concatenate(features), np.concatenate(labels), join_naive_answers(naive))
 
-    def _read_part(self, part: ClientData, group: int) -> tuple[Array, dict[str, Array]]:
-        """Return the features and labels of a sample, which keeps each `group` of an example and its copies together."""
+    def _read_part(self, part: ClientData, group: int) -> tuple[Array, dict[str, Array], dict[str, Array]]:
+        """Return the features and labels of a sample, and the naive answers for its originals.
+
+        The sample keeps each `group` of an example and its copies together.
+        """
         x, y = read_client_examples(self._sessions.open_stores(self._run_id, part.client), self._program, part)
         originals = math.ceil(len(x) / group)
         is_drawn = self._rng.permutation(originals) < self._share * originals
@@ -142,4 +148,6 @@ class _FeatureReader:
             self._check_time()
             batch = as_array(x)[rows[first : first + ROWS_AT_ONCE]]
             features.append(self._program.features_of(batch)(np.arange(len(batch))))
-        return np.concatenate(features), {name: values[rows] for name, values in y.items()}
+        labels = {name: values[rows] for name, values in y.items()}
+        naive = compute_naive_answers(self._program.spec, as_array(x))
+        return np.concatenate(features), labels, {name: one[rows[::group]] for name, one in naive.items()}

@@ -4,7 +4,7 @@ import { shape } from "../page/charts";
 import { make } from "../page/elements";
 import { type Axis, buildTimeAxis, labelMarks, roundMarks, valueMarks } from "./axes";
 import { plain } from "./numbers";
-import type { PlottedAnswers } from "./responses";
+import type { PlottedAnswers, Timeline } from "./responses";
 
 export interface Point {
   readonly round: number;
@@ -49,6 +49,22 @@ export function timeChart(title: string, isShare: boolean, series: readonly Seri
   ring.append(shape("circle", { ...RING, cx: 17, cy: 7 }));
   const hasAlarm = lines.flat().some(({ isAlarming }) => isAlarming);
   figure.append(make("ul", { className: "key" }, ...key, hasAlarm && make("li", {}, ring, "alarm")));
+  return figure;
+}
+
+/** Draw one client's forecasts and their true values over time. */
+export function forecastChart({ times, unit, truths, answers, client }: Timeline): HTMLElement {
+  const last = times.at(-1) ?? 1;
+  const marks = valueMarks(times, false)
+    .filter((at) => at <= last)
+    .map((at) => [at, plain(at)] as const);
+  const lines = [truths, answers].map((values) =>
+    values.map((value, index) => ({ at: times[index] as number, value })),
+  );
+  const title = client === null ? "The latest forecasts" : `The latest forecasts of ${client}`;
+  const figure = drawLines(title, false, lines, { first: 0, last, marks, title: unit }, false);
+  const key = ["true value", "forecast"].map((name, index) => make("li", {}, sample(index), name));
+  figure.append(make("ul", { className: "key" }, ...key));
   return figure;
 }
 

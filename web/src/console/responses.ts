@@ -118,6 +118,15 @@ export const PlottedAnswers = record({
 });
 export type PlottedAnswers = Read<typeof PlottedAnswers>;
 
+export const Timeline = record({
+  truths: listOf(number),
+  answers: listOf(number),
+  times: listOf(number),
+  unit: oneOf("milliseconds", "seconds", "minutes", "hours", "days"),
+  client: optional(anyText),
+});
+export type Timeline = Read<typeof Timeline>;
+
 export const AnswerResults = record({
   metric: anyText,
   examples: number,
@@ -125,6 +134,8 @@ export const AnswerResults = record({
   scores: mapOf(number),
   baseline: mapOf(number),
   constant: optional(anyText),
+  naive: orElse(mapOf(mapOf(number)), {}),
+  has_dates: orElse(flag, false),
   intervals: mapOf(listOf(number)),
   classes: mapOf(ClassCounts),
   never_given: orElse(listOf(anyText), []),
@@ -144,6 +155,8 @@ export const Assessment = record({
   scores: mapOf(number),
   baseline: mapOf(number),
   constant: optional(anyText),
+  naive: orElse(mapOf(mapOf(number)), {}),
+  has_dates: orElse(flag, false),
   intervals: mapOf(listOf(number)),
   classes: mapOf(ClassCounts),
   never_given: orElse(listOf(anyText), []),
@@ -156,6 +169,7 @@ export const Assessment = record({
   image_model: optional(anyText),
   by_client: optional(ClientResults),
   plotted: orElse(mapOf(PlottedAnswers), {}),
+  timeline: optional(Timeline),
   new_clients: optional(AnswerResults),
 });
 export type Assessment = Read<typeof Assessment>;

@@ -9,17 +9,23 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.common.client_results import average_by_client, rank_clients
 from edgetrain.common.jackknife import Z, compute_client_interval
-from edgetrain.contracts import SHORT_METRICS, Kind, TaskSpec
+from edgetrain.contracts import SHORT_METRICS, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.contracts.assessment import (
     MAX_CONFUSED_CLASSES,
+    MAX_TIMELINE_ANSWERS,
     Assessment,
     ClassCounts,
     ClientResult,
     NumberErrors,
     PlottedAnswers,
+    Timeline,
+    TimelineUnit,
     WorstExample,
 )
-from edgetrain.contracts.metrics import ACCURACIES, main_metric
+from edgetrain.contracts.columns import has_dates
+from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE, main_metric
+from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
 
 Interval = tuple[float, float]
@@ -28,7 +34,15 @@ MIN_MISSED_EXAMPLES: Final = 3
 WORST_EXAMPLES: Final = 12
 MAX_PLOTTED_NUMBERS: Final = 3
 MAX_PLOTTED_ANSWERS: Final = 400
-MAE, RMSE = "mean_absolute_error", "root_mean_squared_error"
+#: The seconds of the units of a timeline, and how many of its unit it covers at least.
+TIME_UNITS: Final[Mapping[TimelineUnit, float]] = {
+    "days": 86_400,
+    "hours": 3_600,
+    "minutes": 60,
+    "seconds": 1,
+    "milliseconds": 1e-3,
+}
+MIN_TIME_UNITS: Final = 3
 
 
 def assess_metrics(
@@ -44,7 +58,10 @@ def assess_metrics(
     intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}
     has_images = spec.kind == "classification" and spec.trainer is None and spec.x.shape[2:] == (3,)
     image_model = spec.model if has_images else None
-    return Assessment(metric=metric, examples=examples, intervals=intervals, image_model=image_model)
+    is_dated = spec.kind == "regression" and has_dates(spec.preprocessing.get(TABLE_COLUMNS))
+    return Assessment(
+        metric=metric, examples=examples, intervals=intervals, image_model=image_model, has_dates=is_dated
+    )
 
 
 def assess_answers(
@@ -55,13 +72,18 @@ def assess_answers(
     counted: Array | None = None,
     clients: Sequence[int] = (),
     owners: Sequence[str] = (),
+    x: Array | None = None,
 ) -> Assessment:
     """Return the assessment for test examples with these labels and logits or numbers. `counted` says which labels are not padding.
 
     `clients` has the client of each example, if whole clients are tested. Their intervals are never narrower than those over examples.
-    `owners` has the name of each example's client, for the results by client.
+    `owners` has the name of each example's client, for the results by client. The inputs `x` give a regression's naive answers.
     """
     found, count = _assess_examples(spec, metrics, labels, answers, counted), len({*clients})
+    if x is not None and spec.kind == "regression" and counted is None and len(x) == len(labels):
+        naive = score_naive_answers(spec, found.metric, compute_naive_answers(spec, x), labels)
+        timeline = _make_timeline(spec, x, labels, answers, owners)
+        found = found.model_copy(update={"naive": naive, "timeline": timeline})
     if owners:
         by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners))
         found = found.model_copy(update={"by_client": by_client})
@@ -239,8 +261,34 @@ def _sample_answers(truth: Array, predicted: Array) -> PlottedAnswers:
     """Return examples at equal distances in the order of their true values, from the smallest to the largest."""
     ranks = np.linspace(0, len(truth) - 1, min(len(truth), MAX_PLOTTED_ANSWERS)).round().astype(np.int64)
     rows = np.argsort(truth, kind="stable")[ranks]
-    truths, answers = (tuple(float(f"{value:.7g}") for value in one[rows]) for one in (truth, predicted))
-    return PlottedAnswers(truths=truths, answers=answers)
+    return PlottedAnswers(truths=_round_plotted(truth[rows]), answers=_round_plotted(predicted[rows]))
+
+
+def _make_timeline(spec: TaskSpec, x: Array, labels: Array, answers: Array, owners: Sequence[str]) -> Timeline | None:
+    """Return the first client's last examples, if they are forecasts. Their test sets are in the order of time."""
+    settings = find_encoding_settings(spec)
+    if not settings.is_forecast:
+        return None
+    client = owners[0] if owners else None
+    own = np.flatnonzero(np.array(owners) == client) if owners else np.arange(len(x))
+    rows = own[-MAX_TIMELINE_ANSWERS:]
+    seconds = settings.estimate_times(x[rows])
+    if seconds is None or not seconds[-1]:
+        return None
+    fitting = [unit for unit, length in TIME_UNITS.items() if seconds[-1] >= MIN_TIME_UNITS * length]
+    unit = fitting[0] if fitting else "milliseconds"
+    return Timeline(
+        truths=_round_plotted(labels[rows]),
+        answers=_round_plotted(answers[rows]),
+        times=_round_plotted(seconds / TIME_UNITS[unit]),
+        unit=unit,
+        client=client,
+    )
+
+
+def _round_plotted(values: Array) -> tuple[float, ...]:
+    """Return numbers with the seven digits of a float32."""
+    return tuple(float(f"{value:.7g}") for value in values.ravel())
 
 
 def _estimate_mean(values: Array, examples: int) -> Interval:

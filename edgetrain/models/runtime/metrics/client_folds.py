@@ -17,6 +17,7 @@ from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.federated.learners.base import Model, Step
 from edgetrain.models.runtime.learners import load_learner, sum_examples
 from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.models.runtime.metrics.naive_answers import join_naive_answers, score_naive_answers
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 FOLDS: Final = 5
@@ -31,6 +32,8 @@ class FoldClient(NamedTuple):
     y: Mapping[str, Array]
     test_x: Array
     test_labels: Array
+    #: A regression's naive answers for `test_x`.
+    naive: Mapping[str, Array] = {}
 
 
 def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClient]) -> AnswerResults | None:
@@ -51,6 +54,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     labels: list[Array] = []
     answers: list[Array] = []
     owners: list[int] = []
+    naive: list[dict[str, Array]] = []
     hashes = [_hash_features(one.x) for one in clients]
     copies = 0
     for fold, own_sums in zip(folds, sums, strict=True):
@@ -66,11 +70,14 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
                 rows = rows[~np.isin(client.test_labels[rows], unlearned)]
             labels.append(client.test_labels[rows])
             answers.append(head.infer(layer, client.test_x)[rows])
+            naive.append({name: one[rows] for name, one in client.naive.items()})
             owners += [at] * len(rows)
     if len({*owners}) <= 1:
         return None
     found = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
-    found = drop_examples(found.model_copy(update={"metric": main_metric(spec.metrics)}))
+    metric = main_metric(spec.metrics)
+    naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
+    found = drop_examples(found.model_copy(update={"metric": metric, "naive": naive_errors}))
     if untested := {spec.labels[label] for label in every_class} - found.list_tested_classes():
         found = add_caveats(found, [f"This leaves out {listed(sorted(untested))}, which too few clients have."])
     if copies:

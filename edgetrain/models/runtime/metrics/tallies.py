@@ -3,7 +3,7 @@
 A tally has the number of examples and of rows, then the parts that the task's metrics need
 (`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`, a detector's tally also has the counts for its baseline. Devices send
 these; sites keep the layout of earlier releases. A `detailed` tally also has the counts of each class, or the sums of each number,
-whichever metrics the task names. It is never sent.
+whichever metrics the task names. It is never sent. A forecast's tally always has the sums for its constant and its naive answers.
 """
 
 import math
@@ -27,6 +27,7 @@ from edgetrain.models.detection.findings import findings_of
 from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_counts, assess_errors, assess_metrics
 from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
+from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tally_parts import (
     Formula,
     Part,
@@ -35,10 +36,12 @@ from edgetrain.models.runtime.metrics.tally_parts import (
     constant_recipe,
     counted_mean,
     errors_in,
+    make_naive_part,
+    read_naive_errors,
     recipe_of,
     score_counts_of,
 )
-from edgetrain.models.runtime.own_data import Inputs
+from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
 Tally = npt.NDArray[np.int64]
@@ -104,13 +107,15 @@ def tally_of(
         examples = int(own.get(trainers.EXAMPLES, examples))
         with closing(predicted(program, weights, x, y, for_loss="loss" not in own)) as pieces:
             for piece in pieces:
-                _count(tally, layout, Sample(program.spec, piece), own)
+                begin = int(tally[ROWS])
+                inputs = x[begin : begin + len(piece.labels)] if isinstance(x, np.ndarray) else None
+                _count(tally, layout, Sample(program.spec, piece, x=inputs), own)
         tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else examples
         for part, place in layout.places():
             if part.name in own and rows:
                 tally[place] = counted_mean(own[part.name], rows)
     elif (found := tested(program, weights, x, y)) is not None:
-        _count(tally, layout, Sample(program.spec, found, program.measure))
+        _count(tally, layout, Sample(program.spec, found, program.measure, as_array(x)))
     tally[EXAMPLES] = examples if tally[ROWS] else 0
     return tally
 
@@ -240,6 +245,8 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     """
     sums, rows = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally), int(tally[ROWS])
     known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
+    if "naive" in sums:
+        known = known.model_copy(update={"naive": read_naive_errors(name_naive_forecasts(spec), sums["naive"], rows)})
     if "labels" in sums and spec.labels:
         return assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
     if "moments" in sums and spec.kind == "regression" and spec.labels:
@@ -281,7 +288,9 @@ def assess_on(
         found = tested(program, weights, x, y)
     if found is None:
         return assess_metrics(program.spec, metrics, len(x), clients)
-    return assess_answers(program.spec, metrics, found.labels, found.answers, found.counted, clients, owners)
+    return assess_answers(
+        program.spec, metrics, found.labels, found.answers, found.counted, clients, owners, as_array(x)
+    )
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:
@@ -327,6 +336,9 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
         part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
         if part.fixed <= room:
             parts[part.name], metrics[part.name] = part, (part, formula)
+    if names := name_naive_forecasts(spec):
+        moments, _ = recipe_of(spec, "r2_score")
+        parts |= {part.name: part for part in (moments, make_naive_part(names))}
     histograms = sum(part.histograms for part in parts.values())
     bins = min(MAX_BINS, (limits.TALLY_NUMBERS - _size(parts.values(), 0)) // max(histograms, 1))
     if detailed and spec.predicts and spec.kind != "detection":

@@ -1,7 +1,7 @@
 """The parts of a tally: what a site counts for a metric, and how the metric follows from the sum over sites."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property, partial
@@ -12,7 +12,7 @@ import numpy as np
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
 from edgetrain.contracts.assessment import NumberErrors
-from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.contracts.metrics import CONSTANT_AP50, MAE, RMSE
 from edgetrain.federated.sums.wide_sums import (
     FRACTION,
     LARGEST,
@@ -27,6 +27,7 @@ from edgetrain.models.detection.scoring import Matches, matches_of
 from edgetrain.models.detection.thresholds import ScoreCounts
 from edgetrain.models.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
 from edgetrain.models.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
+from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, measure_errors
 from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, numbers_of
 
@@ -54,10 +55,11 @@ NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
 class Sample:
     """A model's answers for a site's test set, in the forms that the parts count. Padding is left out.
 
-    `measure` computes the metrics that a Keras task defines as functions.
+    `measure` computes the metrics that a Keras task defines as functions. The inputs `x` give a forecast's naive answers.
     """
 
-    def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None) -> None:
+    def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None, x: Array | None = None) -> None:
+        self.x = x
         self._measure, self._tested, self.spec = measure, tested, spec
         kept = slice(None) if tested.counted is None else tested.counted
         self.labels, self.answers = tested.labels[kept], tested.answers[kept]
@@ -255,6 +257,37 @@ def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> flo
         else:
             values.append(float(2 * both / (true + predicted + e * e)) if true else 0.0)
     return float(np.mean(values))
+
+
+# --- naive forecasts ----------------------------------------------------------------------------------------------
+
+
+def make_naive_part(names: Sequence[str]) -> Part:
+    """Return the part with the errors of a forecast's naive answers."""
+    return Part("naive", partial(_count_naive_errors, names), 3 * WIDTH * len(names), digits_from=0)
+
+
+def _count_naive_errors(names: Sequence[str], sample: Sample, _: int) -> Counts:
+    """Return for each naive answer the rows that it has answered, and the sums of its absolute and its squared errors."""
+    answers = {} if sample.x is None else compute_naive_answers(sample.spec, sample.x)
+    sums: list[float] = []
+    for name in names:
+        if name in answers and np.isfinite(answers[name]).all():
+            errors = measure_errors(answers[name], sample.labels)
+            sums += [sample.rows, sample.rows * errors[MAE], sample.rows * errors[RMSE] ** 2]
+        else:
+            sums += [0, 0, 0]
+    return encode_digits(map(Fraction, sums))
+
+
+def read_naive_errors(names: Sequence[str], sums: Counts, rows: int) -> dict[str, dict[str, float]]:
+    """Return the errors of the naive answers that cover all `rows`, from the sums of the part `naive`."""
+    errors = {}
+    for name, own in zip(names, sums.reshape(len(names), -1), strict=True):
+        answered, sizes, squares = decode_digits(own)
+        if answered == rows and min(sizes, squares) >= 0:  # clients report their sums, which may be impossible
+            errors[name] = {MAE: float(sizes / rows), RMSE: math.sqrt(squares / rows)}
+    return errors
 
 
 # --- histograms of scores -----------------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 /** Shows how good a model is. The API writes the sentences. */
 
 import { make } from "../../page/elements";
-import { answersChart } from "../chart";
+import { answersChart, forecastChart } from "../chart";
 import { keepNumbersWhole, measured, plain } from "../numbers";
 import { code, hint, tick, withBar } from "../parts";
 import type { AnswerResults, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
@@ -28,7 +28,8 @@ export function verdictParts(verdict: Verdict): readonly HTMLElement[] {
   const results =
     plots.length === 0 ? [...tables, ...ranking] : [make("div", { className: "charts" }, ...plots, beside), ...tables];
   const ofNew = assessment.new_clients === null ? [] : tabulate(assessment.new_clients, " (new clients)");
-  return [paragraph(summary), ...warnings, ...sentences, ...ofNew, ...results];
+  const timeline = assessment.timeline === null ? [] : [forecastChart(assessment.timeline)];
+  return [paragraph(summary), ...warnings, ...sentences, ...ofNew, ...timeline, ...results];
 }
 
 /** Below this, a client's result is uncertain. */
@@ -97,7 +98,7 @@ export function paragraph(sentence: string, look = ""): HTMLElement {
 }
 
 /** Create the tables of one test, whose titles get this `ending`. */
-function tabulate({ classes, confusion, numbers }: AnswerResults, ending: string): readonly HTMLElement[] {
+function tabulate({ classes, confusion, numbers, naive }: AnswerResults, ending: string): readonly HTMLElement[] {
   const share = (part: number, whole: number) => (whole === 0 ? "-" : measured(part / whole, true));
   const recall = ({ right, examples }: { right: number; examples: number }) => (examples === 0 ? 2 : right / examples);
   const weakestFirst = [...classes].sort(([, one], [, other]) => recall(one) - recall(other));
@@ -130,6 +131,10 @@ function tabulate({ classes, confusion, numbers }: AnswerResults, ending: string
       ],
       true,
     ),
+    ...titledTable(`Errors of the naive answers${ending}`, "Answer", naive.size > 1 ? [...naive] : [], [
+      ["Mean absolute error", (errors) => orNull(errors.get("mean_absolute_error") ?? null)],
+      ["RMSE", (errors) => orNull(errors.get("root_mean_squared_error") ?? null)],
+    ]),
   ];
 }
 

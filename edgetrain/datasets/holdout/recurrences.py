@@ -1,0 +1,34 @@
+"""Tell copies of a row from other readings with the same inputs, such as the same hour of another week (ADR 61)."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.inputs.tables.cells import distinct
+from edgetrain.inputs.tables.packed import Cells
+from edgetrain.tasks.example_identity import Keys, hash_rows
+
+
+class Recurrences:
+    """Collects the rows of tables that have times. Rows with the same time and label are the same reading."""
+
+    def __init__(self) -> None:
+        self._inputs = [np.empty(0, np.uint64)]
+        self._readings = [np.empty(0, np.uint64)]
+
+    def add_rows(self, x: Array, y: Array, times: Sequence[Cells]) -> None:
+        """Add a table's examples, with the columns that have their time."""
+        readings = hash_rows(y)
+        for number, column in enumerate(times):
+            cells, codes = distinct(column)
+            hashes = np.array([hash(f"{number} {cell!s}") for cell in cells], np.int64)
+            readings ^= hashes.view(np.uint64)[codes]
+        self._inputs.append(hash_rows(x))
+        self._readings.append(readings)
+
+    def list_inputs(self) -> Keys:
+        """Return the hashes of the inputs that several readings have."""
+        inputs, readings = np.concatenate(self._inputs), np.concatenate(self._readings)
+        _, firsts, groups = np.unique(inputs, return_index=True, return_inverse=True)
+        return np.unique(inputs[readings != readings[firsts][groups]])

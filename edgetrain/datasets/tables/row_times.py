@@ -1,0 +1,149 @@
+"""Find the time of a table's rows, also in a column that is no input, and put the rows into its order."""
+
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from itertools import takewhile
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import plain
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.logs.times import Notation
+from edgetrain.inputs.tables.cells import FIRST_ROWS, distinct
+from edgetrain.inputs.tables.clocks import NAME, UNIX_TIMES, are_compact_dates, is_clock, is_in_order
+from edgetrain.inputs.tables.columns import Columns, Date
+from edgetrain.inputs.tables.dates import DAY, HOUR, YEAR
+from edgetrain.inputs.tables.table import Table
+
+#: Columns that are a time together, with at least the seconds of each one's unit, so that their sum has the order of time.
+CALENDAR: Final = {"year": 372 * DAY, "month": 31 * DAY, "day": DAY, "hour": HOUR, "minute": 60, "second": 1}
+#: Dates that do not say when a row was recorded.
+BIRTHDAY: Final = re.compile(r"birth|\b(born|dob)\b")
+#: Dates count their seconds from about the year 0. Numbers below `MIN_DATE` are those of a clock that may restart.
+SECONDS_BEFORE_2000: Final = 2000 * YEAR
+MIN_DATE: Final = UNIX_TIMES[0]
+#: Such a clock has restarted if sorting by it would part more than this share of neighbouring rows.
+MAX_PARTED_SHARE: Final = 0.1
+UTC: Final = "+00:00"
+
+
+class RowClocks:
+    """Reads the times of an import's tables. A client's first table with a time decides which columns have it."""
+
+    def __init__(self, inputs: Columns | None, labels: Collection[str]) -> None:
+        columns = inputs.columns if inputs else ()
+        self._dates = {plain(column.name): column for column in columns if isinstance(column, Date)}
+        self._labels = {*map(plain, labels)}
+        self._names: dict[str, list[str]] = {}
+
+    def find_places(self, client: str, table: Table, client_place: int | None) -> list[int]:
+        """Return the positions of the columns that together have a table's time; none if it has no time."""
+        names = [*map(plain, table.names)]
+        chosen = self._names.get(client)
+        if chosen and {*chosen} <= {*names}:
+            return [*map(names.index, chosen)]
+        free = {name: at for at, name in enumerate(names) if name not in self._labels and at != client_place}
+        clients = None if client_place is None else distinct(table.columns[client_place])[1]
+        places = _find_dates(table, free) or _find_calendar(table, free) or _find_clock(table, free, clients)
+        self._names[client] = chosen or [names[place] for place in places]
+        return places
+
+    def read_times(self, table: Table, places: Sequence[int], remarks: Remarks) -> Array:
+        """Return a number for each row that grows with its time, or NaN if that is unknown."""
+        unknown = np.full(len(table), np.nan)
+        if not places:
+            return unknown
+        try:
+            first, *finer = (self._read_column(table, place) for place in places)
+        except DataFileInvalid as error:  # the column is no input, so the table can be used without it
+            remarks.name("Times that cannot be read do not choose the test set", str(error))
+            return unknown
+        remarks.state(f"Rows are ordered by {', '.join(map(table.describe_column, places))}, and the latest are tested")
+        if not finer:
+            return first
+        midnights = first - first % DAY  # a date may have the time of day, too
+        return np.asarray(midnights + sum(finer))
+
+    def suggest_forecast(self, remarks: Remarks) -> None:
+        """Name `--ahead` for a table of times and numbers. If the task takes dates, its verdict does that."""
+        if not self._dates:
+            remarks.state(
+                "The model sees one row at a time. For a forecast from earlier rows, use a new task name and, for example, --ahead 1h"
+            )
+
+    def _read_column(self, table: Table, place: int) -> Array:
+        name = plain(table.names[place])
+        quiet = replace(table, notes=[])  # the encoding has made its notes
+        notation = Notation.detect(quiet, place)
+        if notation is None or notation.form == "number":
+            return np.asarray(quiet.numbers(place).values * CALENDAR.get(name, 1))
+        if notation.zone is not None:
+            notation = replace(notation, zone=UTC)
+        day_first = self._dates[name].day_first if name in self._dates else None
+        return SECONDS_BEFORE_2000 + notation.read_seconds(quiet, place, day_first, alone=False)
+
+
+def order_by_time(times: Array | None, remarks: Remarks) -> Array | None:
+    """Return a client's rows from the oldest to the latest, or None if they keep their order."""
+    if times is None or np.isnan(times).all():
+        return None
+    if np.isnan(times).any():
+        remarks.state("Rows without a time count as the oldest")
+    rows = np.arange(len(times))
+    steps = np.diff(times)
+    if (steps < 0).sum() > (steps > 0).sum():  # of rows with the same time, the first is then the latest
+        rows = rows[::-1]
+    order = rows[np.argsort(np.nan_to_num(times[rows], nan=-np.inf), kind="stable")]
+    if _has_restarted(times, order):
+        remarks.state("Rows keep the order of their files where the clock restarts")
+        return None
+    return order
+
+
+def _has_restarted(times: Array, order: Array) -> bool:
+    """Return whether the rows are recordings that each count their own time, and that this order would mix."""
+    is_known = ~np.isnan(times)
+    if times[is_known].min() >= MIN_DATE or are_compact_dates(times[is_known]) or not is_in_order(times):
+        return False
+    places = np.cumsum(is_known)[order[is_known[order]]]
+    return bool(np.mean(np.abs(np.diff(places)) != 1) > MAX_PARTED_SHARE)
+
+
+def _find_dates(table: Table, free: dict[str, int]) -> list[int]:
+    """Return the first column of dates, preferably one with a clock's name, and a column with their time of day."""
+    first_rows = table.rows(slice(FIRST_ROWS))
+    forms = {name: notation.form for name, at in free.items() if (notation := Notation.detect(first_rows, at))}
+    dates = [name for name, form in forms.items() if form == "date" and not BIRTHDAY.search(name)]
+    if not dates:
+        return []
+    chosen = next(filter(NAME.fullmatch, dates), dates[0])
+    clocks = [name for name, form in forms.items() if form == "time" and NAME.fullmatch(name)]
+    return [free[name] for name in (chosen, *clocks[:1])]
+
+
+def _find_calendar(table: Table, free: dict[str, int]) -> list[int]:
+    """Return the columns with the numbers of the year, the month and so on, if there are at least these two."""
+
+    def has_numbers(name: str) -> bool:
+        return name in free and not np.isnan(table.numbers(free[name]).values).all()
+
+    places = [free[name] for name in takewhile(has_numbers, CALENDAR)]
+    return places if len(places) > 1 else []
+
+
+def _find_clock(table: Table, free: dict[str, int], clients: Array | None) -> list[int]:
+    """Return a column of numbers that is a clock. Its name is not enough, because `time` may be a duration."""
+    for name in filter(NAME.fullmatch, free):
+        values = table.numbers(free[name]).values
+        if np.isnan(values).all():
+            continue
+        if is_clock(name, values, clients) or are_compact_dates(values[~np.isnan(values)]):
+            return [free[name]]
+        order = np.argsort(values)
+        if is_clock("", values[order], None if clients is None else clients[order]):  # shuffled, at an even pace
+            return [free[name]]
+    return []

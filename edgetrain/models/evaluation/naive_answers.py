@@ -1,0 +1,44 @@
+"""Compare a model of numbers with its best naive answer, in words."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from edgetrain.common.text.figures import format_metric, name_metric
+from edgetrain.contracts.assessment import AnswerResults
+from edgetrain.contracts.metrics import choose_naive_metric
+
+
+@dataclass(frozen=True)
+class NaiveComparison:
+    """The best naive answer's `name` and `error`, and the model's `own` error, both in this `metric`."""
+
+    name: str
+    metric: str
+    error: float
+    own: float
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the model is no better."""
+        return self.own >= self.error
+
+    def describe(self, named_metric: str) -> str:
+        """Return a clause with the naive answer's error, for a sentence that has last spoken of `named_metric`."""
+        clause = f"the best naive answer ({self.name}) gives {format_metric(self.metric, self.error)}"
+        if self.metric == named_metric:
+            return clause
+        return f"{clause} in {name_metric(self.metric)}, against the model's {format_metric(self.metric, self.own)}"
+
+    def describe_loss(self) -> str:
+        """Return both errors in a phrase that follows "this model"."""
+        own, error = (format_metric(self.metric, one) for one in (self.own, self.error))
+        return f"is no better than copying {self.name} ({name_metric(self.metric)} {own} and {error})"
+
+
+def compare_with_naive(scores: Mapping[str, float], found: AnswerResults) -> NaiveComparison | None:
+    """Return the comparison for a model with these `scores`, or None if no naive answer was measured."""
+    metric = choose_naive_metric(found.metric)
+    if not found.naive or metric not in scores:
+        return None
+    name = min(found.naive, key=lambda one: found.naive[one][metric])
+    return NaiveComparison(name, metric, found.naive[name][metric], scores[metric])

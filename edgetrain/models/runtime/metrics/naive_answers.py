@@ -1,0 +1,80 @@
+"""The answers that need no model, and that a regression has to beat: an earlier reading, or one of its inputs (ADR 53)."""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, TaskSpec
+from edgetrain.contracts.metrics import MAE, RMSE, choose_naive_metric
+from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
+
+#: The name of the naive answer if several numbers are predicted.
+BEST_OF_EACH: Final = "one input for each number"
+
+
+def compute_naive_answers(spec: TaskSpec, x: Array) -> dict[str, Array]:
+    """Return a regression's naive answers [examples] by name. There are none if `x` is the output of frozen layers."""
+    settings = find_encoding_settings(spec)
+    if spec.kind != "regression" or settings.explain_misfit(x.shape[1:]) is not None:
+        return {}
+    if answers := settings.compute_naive_answers(x):
+        return answers
+    rows = x.reshape(len(x), spec.x.size)
+    return {name: rows[:, place] for name, place in _locate_numbers(spec).items()}
+
+
+def join_naive_answers(parts: Sequence[Mapping[str, Array]]) -> dict[str, Array]:
+    """Return the naive answers for the examples of all parts, in their order."""
+    return {name: np.concatenate([part[name] for part in parts]) for name in parts[0]}
+
+
+def name_naive_forecasts(spec: TaskSpec) -> list[str]:
+    """Return the names of a forecast's naive answers; none for any other task."""
+    if not is_forecast(spec):
+        return []
+    shape = find_encoding_settings(spec).shape or spec.x.shape
+    return [*compute_naive_answers(spec, np.zeros((1, *shape), np.float32))]
+
+
+def score_naive_answers(
+    spec: TaskSpec, metric: str, answers: Mapping[str, Array], labels: Array
+) -> dict[str, dict[str, float]]:
+    """Return the errors of all naive answers of a forecast, or else of the best one. `metric` is the task's first."""
+    finite = {name: one for name, one in answers.items() if np.isfinite(one).all()}
+    if not finite or labels.ndim > 2:  # examples, steps, numbers
+        return {}
+    truths = labels.reshape(len(labels), -1).T
+    compared = choose_naive_metric(metric)
+    best = [_choose_best(finite, truth, compared) for truth in truths]
+    if len(truths) > 1:
+        return {BEST_OF_EACH: measure_errors(np.stack([finite[name] for name in best]), truths)}
+    names = [*finite] if is_forecast(spec) else best
+    return {name: measure_errors(finite[name], truths) for name in names}
+
+
+def measure_errors(answers: Array, labels: Array) -> dict[str, float]:
+    """Return the mean absolute and the root mean squared error."""
+    errors = answers.astype(np.float64) - labels.reshape(answers.shape)
+    return {MAE: float(np.abs(errors).mean()), RMSE: math.sqrt(np.mean(errors**2))}
+
+
+def _choose_best(answers: Mapping[str, Array], truth: Array, metric: str) -> str:
+    return min(answers, key=lambda name: measure_errors(answers[name], truth)[metric])
+
+
+def _locate_numbers(spec: TaskSpec) -> dict[str, int]:
+    """Return the position of each input that is a number of a row, by its name in a verdict."""
+    if TABLE_COLUMNS in spec.preprocessing:
+        # Imported here, so that the functions of other runs start without the readers of tables.
+        from edgetrain.inputs.tables.columns import Columns
+
+        columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
+        return {f"the column {column.name}": place for place, column in columns.locate_numbers().items()}
+    if names := spec.preprocessing.get(INPUT_NAMES):
+        return {f"the column {name}": place for place, name in enumerate(names)}
+    if len(spec.x.shape) == 1:
+        return {f"input {place + 1}": place for place in range(spec.x.size)}
+    return {}
