@@ -93,6 +93,8 @@ ASSESSMENT = {
     "examples": 2,
     "by_client": RANKING,
     "plotted": {NAME: {"truths": [0, 9e6], "answers": [1, 2]}},
+    "naive": {name: {"mean_absolute_error": 1} for name in (NAME, "the last value")},
+    "timeline": {"truths": [0, 9e6], "answers": [1, 2], "times": [0, 7], "unit": "days", "client": NAME},
 }
 COUNTS = {
     **dict.fromkeys(
@@ -182,6 +184,7 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     tab.get_by_role("table").get_by_role("link").click()
     stays_text(tab, ".facts")
     stays_text(tab, "#run-verdict:has(.answers circle) tbody")
+    stays_text(tab, "#run-verdict figure:has(polyline) figcaption")
     expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
     for link, part in {
         f"compare/{PART},other": "#differences td",

@@ -59,9 +59,7 @@ class RecordingSource(ClientSource):
         hold_out, settings = self._hold_out, find_settings(self._task)
         if not (isinstance(hold_out, ImportHoldOut) and hold_out.is_default and self.has_owners):
             return
-        if settings is None or not settings.tests_new_clients or settings.is_forecast:
-            return
-        if len(classes := self.list_classes()) < MIN_CLIENTS:
+        if settings is None or not settings.tests_new_clients or len(classes := self.list_classes()) < MIN_CLIENTS:
             return
         # In a task for private runs, no client's labels may decide the test, and noise rules out folds.
         if isinstance(self._task.learner, Linear) and not hold_out.is_apart and _suit_folds(classes, earlier):

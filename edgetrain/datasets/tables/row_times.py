@@ -95,7 +95,8 @@ def order_by_time(times: Array | None, remarks: Remarks) -> Array | None:
         remarks.state("Rows without a time count as the oldest")
     rows = np.arange(len(times))
     steps = np.diff(times)
-    if (steps < 0).sum() > (steps > 0).sum():  # of rows with the same time, the first is then the latest
+    is_newest_first = (steps < 0).sum() > 2 * (steps > 0).sum()
+    if is_newest_first:  # also among rows with the same time
         rows = rows[::-1]
     order = rows[np.argsort(np.nan_to_num(times[rows], nan=-np.inf), kind="stable")]
     if _has_restarted(times, order):

@@ -18,6 +18,7 @@ from edgetrain.contracts import TABLE_COLUMNS, DataIndex, Manifest, RunRecord, T
 from edgetrain.contracts.datasets import FORECASTS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN, KnownSides
 from edgetrain.datasets.holdout.train_test_split import MAX_OF_A_CLIENT, ImportHoldOut
+from edgetrain.datasets.logs.forecast_source import TEST_SHARE
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.dataset_ids import compute_dataset_id
 from edgetrain.sdk.data.stored_sides import (
@@ -247,8 +248,10 @@ def _add_new_uses(federation: Federation, task: str, history: SideHistory) -> Si
 
 
 def _get_share(index: DataIndex) -> float:
-    """Return the share of each client's examples that an import was asked to hold out."""
-    return float(index.source.get("hold_out", {}).get("share", 0))
+    """Return the share of each client's examples that an import of forecasts was asked to hold out."""
+    hold_out = index.source.get("hold_out", {})
+    is_default = bool(hold_out.get("together"))
+    return TEST_SHARE if is_default else float(hold_out.get("share", 0))
 
 
 def _has_settings(index: DataIndex, wanted: Mapping[str, Any], *names: str) -> bool:

@@ -141,7 +141,7 @@ def _tabulate_confusion(found: AnswerResults) -> Markup:
 
 def _tabulate_naive(found: AnswerResults) -> Markup:
     rows = [[name, numbers.plain(errors[MAE]), numbers.plain(errors[RMSE])] for name, errors in found.naive.items()]
-    return table("Errors of the naive answers", ["answer", "mean absolute error", "RMSE"], rows, numbers=range(1, 3))
+    return table("Errors of the naive answers", ["answer", "MAE", "RMSE"], rows, numbers=range(1, 3))
 
 
 def _tabulate_errors(found: AnswerResults) -> Markup:

@@ -54,6 +54,7 @@ def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
     assert [update.client for update in result.run.rounds[0].updates] == ["north", "south"]
     copies = PATIENTS.duplicated(["age", "smokes", "seen"]).sum()
     assert result.run.notes == (
+        "Rows are ordered by seen, and the latest are tested",
         "Skipped the column patient_id: all.csv",
         f"Copies of other examples, which a random test set keeps on one side: {copies}",
     )
@@ -61,7 +62,8 @@ def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
 
 def test_a_device_makes_the_examples_of_the_import(place, tmp_path):
     folder, _ = place
-    PATIENTS[:120].iloc[:, ::-1].to_csv(tmp_path / "mine.csv", sep=";", decimal=",", index=False)
+    north = PATIENTS[:150].sort_values("seen", kind="stable")
+    north[:120].iloc[:, ::-1].to_csv(tmp_path / "mine.csv", sep=";", decimal=",", index=False)
     spec = TaskSpec.model_validate_json(next(folder.glob("out/models/models/*/*/task.json")).read_bytes())
     said, stored = [], decode(next(folder.glob("out/data/**/clients/north.safetensors")).read_bytes())
     read = DataFolder(tmp_path, said.append).examples(spec)

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, Manifest, PublishModelRequest
+from edgetrain.contracts import DataIndex, Manifest, PublishModelRequest, TensorSpec
 from edgetrain.contracts.datasets import CLIENT_FOLDS, KNOWN_CLIENTS
 from edgetrain.federated import weights
 from edgetrain.inputs import Sound
@@ -36,9 +36,9 @@ def make_patients(common=1.5):
     return np.float32(y[:, None] * signs + rng.normal(size=signs.shape)), y
 
 
-def publish(x, y, *, has_folds=True, **options):
+def publish(x, y, *, has_folds=True, spec=None, **options):
     """Return the stores after a run on these examples, and its version."""
-    spec = linear.make_spec(6, int(y.max()) + 1)
+    spec = spec or linear.make_spec(6, int(y.max()) + 1)
     made = replace(world(), programs=ProgramCache(lambda *_: linear.Program(spec)))
     data = made.stores.data
     put_program(made.stores, made=spec)
@@ -165,3 +165,13 @@ def test_the_clients_of_a_rare_class_are_in_different_folds():
     folds = deal_clients([{0, 1} if at % 5 == 0 else {0} for at in range(25)])
     assert sorted(at for fold in folds for at in fold) == [*range(25)]
     assert [sum(at % 5 == 0 for at in fold) for fold in folds] == [1] * 5
+
+
+def test_new_clients_of_a_regression_have_their_naive_answer():
+    x, _ = make_patients()
+    y = x[:, [2]] + np.float32(0.1) * x[:, [5]]
+    label = TensorSpec(name="label", shape=(1,))
+    spec = linear.make_spec(6, 1, "regression", y=(label,), loss="mean_squared_error", metrics=("mae",))
+    verdict = verdict_on(publish(x, y, spec=spec)[1])
+    for found, rows in ((verdict.new_clients, slice(None)), (verdict.assessment, IS_TEST)):
+        assert found.naive["input 3"]["mean_absolute_error"] == pytest.approx(0.1 * np.abs(x[rows, 5]).mean())
