@@ -18,6 +18,7 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.public_values import parse_classes
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.declarations import find_settings
 from edgetrain.inputs.registry import list_formats
 from edgetrain.tasks.base import Task, advise_generating
 
@@ -75,7 +76,8 @@ def open_named_data(
     from edgetrain.datasets.opening import Folder, FolderOptions
 
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
-    if name == "csv" and path.is_file() and (options.clients, options.client_column, owner) == (None, None, None):
+    has_clients = (options.clients, options.client_column, owner) != (None, None, None)
+    if name == "csv" and path.is_file() and not has_clients and not is_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
     chosen = FolderOptions(
         format=name,
@@ -89,6 +91,12 @@ def open_named_data(
         input_options={one: _format_input(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
     )
     return Folder(path, chosen, frames)
+
+
+def is_forecast(ahead: object, task: Task | None) -> bool:
+    """Return whether the option or the task asks for a forecast. Its one table is one series, and so one client."""
+    settings = None if task is None else find_settings(task)
+    return ahead is not None or (settings is not None and settings.is_forecast)
 
 
 def _format_input(value: object) -> str:

@@ -185,10 +185,11 @@ def find_overlapping(chosen: Array, overlaps: Array) -> Array:
     return np.asarray(before[np.searchsorted(firsts, places, side="right")] > before[firsts])
 
 
-def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array) -> Array:
+def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array, end: float = 1) -> Array:
     """Return which windows are test windows: the last `share` of each class, if that leaves it a window to train on.
 
-    Windows keep their `earlier` sides, so only new ones can fill up the share.
+    Windows keep their `earlier` sides, so only new ones can fill up the share. With an `end` below 1, the stretch ends at that
+    part of the windows, and what does not fit before it is taken from the last ones.
     """
     tested = earlier == TEST
     if tested.all():  # the whole client was a test client
@@ -198,6 +199,7 @@ def choose_last(classes: Array, overlaps: Array, share: float, earlier: Array) -
         own = np.flatnonzero(classes == label)
         wanted = math.ceil(round(share * len(own), 6)) - int(tested[own].sum())
         candidates = own[is_free[own] & (own - overlaps[own] > own[0])]
+        candidates = np.roll(candidates, -round(end * len(candidates)))
         tested[candidates[::-1][: max(wanted, 0)]] = True
     return np.asarray(tested)
 

@@ -25,6 +25,7 @@ from edgetrain.datasets.client_parts import repeat_files, take_rows
 from edgetrain.datasets.holdout.known_sides import UNKNOWN
 from edgetrain.datasets.holdout.new_clients import MIN_CLIENTS, ClientClasses, RecordingSource
 from edgetrain.datasets.holdout.train_test_split import HoldOut, ImportHoldOut
+from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.logs.comparing import LogComparison
 from edgetrain.datasets.logs.files import Logs
@@ -381,7 +382,11 @@ class LogSource(RecordingSource):
         known = self.earlier_sides.find(hash_rows(x), owner=self._choose_owner(client))["side"]
         share = hold_out.choose_share(len(y) * (self._clients if self.has_owners else 1))
         classes = y if self._has_classes else np.zeros(len(y))
-        return choose_last(classes, overlaps, share, np.minimum(known, sides))
+        end = 1.0
+        if self._settings.label_at == "end" and self.has_owners and self._clients >= MIN_CLIENTS:
+            # If every machine's last windows tested, the model would never learn what precedes a failure.
+            end = ClientChoice(seed=hold_out.seed).draw(client)
+        return choose_last(classes, overlaps, share, np.minimum(known, sides), end)
 
 
 def _check_forecast(task: Task, settings: Windows, label: str | None) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.inputs.logs.times import Notation
-from edgetrain.inputs.tables.cells import is_gap, read_cell_text
+from edgetrain.inputs.tables.cells import distinct, is_gap, read_cell_text
 from edgetrain.inputs.tables.table import Table
 
 PLUS: Final = "+"
@@ -46,14 +46,17 @@ def join_clock(table: Table, name: str | None) -> Table:
     """Return the table with a further column for its clock, if that is in several columns. A missing part leaves it empty."""
     if name is None or not (parts := list_clock_columns(table, name)):
         return table
-    rows = zip(*(table.columns[table.place(part, "a part of the clock")] for part in parts), strict=True)
-    texts = [
-        "" if any(is_gap(cell, ()) for cell in cells) else _write_time([*map(read_cell_text, cells)]) for cells in rows
-    ]
-    return replace(table, names=(*table.names, name), columns=[*table.columns, np.array(texts, object)], units=())
+    columns = []
+    for part in parts:
+        cells, codes = distinct(table.columns[table.place(part, "a part of the clock")])
+        columns.append(np.array(["" if is_gap(cell, ()) else read_cell_text(cell) for cell in cells], object)[codes])
+    times = np.array(
+        [_write_time(row) if all(row) else "" for row in zip(*columns, strict=True)], np.dtypes.StringDType()
+    )
+    return replace(table, names=(*table.names, name), columns=[*table.columns, times], units=())
 
 
-def _write_time(parts: list[str]) -> str:
+def _write_time(parts: tuple[str, ...]) -> str:
     """Return one text from a date or its three numbers, which a time or its numbers may follow."""
     if parts[0].isdigit() and len(parts) >= DATE_PARTS:
         date = "-".join(part.zfill(2) for part in parts[:DATE_PARTS])

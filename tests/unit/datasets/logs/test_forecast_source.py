@@ -94,7 +94,7 @@ def test_two_meters_of_one_client_stay_apart_and_both_test(generate):
     logs = {"home/a": make_log(18), "home/b": make_log(18).assign(kwh=range(100, 118))}
     source = generate(logs, ahead="1h", window="8h", sensors="none")[1]()
     assert list_ends([*source][1]) == [15, 16, 115, 116]
-    assert source.notes == ["Clients whose logs cover the same period, and count as a series each: home"]
+    assert source.notes[-1] == "Clients whose logs cover the same period, and count as a series each: home"
 
 
 @pytest.mark.parametrize(
@@ -129,3 +129,11 @@ def test_a_new_task_without_a_horizon_labels_a_window_at_its_end(generate):
     (part,) = open_logs()
     assert part.y.ravel().tolist() == [30, 15, 1]
     assert find_settings(task).list_features() == ("label_at_end",)
+
+
+def test_the_end_of_life_is_learned_from_most_machines(generate):
+    life = np.arange(400)[::-1]
+    logs = {f"m{at}": pd.DataFrame({"wear": np.sin(life + at / 9), "life": life}) for at in range(6)}
+    parts = [*generate(logs, window="20rows", label_column="life", test_share=0.1)[1]()]
+    assert sum(0 in part.y for part in parts if not part.held_out) > 3
+    assert [len(part.y) for part in parts if part.held_out] == [4] * 6
