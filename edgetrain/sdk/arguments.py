@@ -25,6 +25,7 @@ from edgetrain.datasets.from_options import (
     TEST_SHARE,
     TESTED,
     has_public_values,
+    is_forecast,
     open_named_data,
     open_source,
     with_test_clients,
@@ -431,7 +432,7 @@ def _table_options(given: Given) -> DataOptions:
     is_pooled = _is_one_table(given.data) and given.client_column is None
     if not is_pooled:
         _refuse(given, ("clients", "alpha"), "data that are divided among clients already")
-    clients = given.clients or (CLIENTS if is_pooled else None)
+    clients = given.clients or (CLIENTS if is_pooled and not _is_one_series(given) else None)
     label = given.label_column if isinstance(given.label_column, str) else None
     return DataOptions(
         clients=clients,
@@ -442,6 +443,11 @@ def _table_options(given: Given) -> DataOptions:
         learn=LEARNED.get(given.kind),
         **given.input_options,
     )
+
+
+def _is_one_series(given: Given) -> bool:
+    """Return whether a single table is a forecast's, which is not divided among made-up clients."""
+    return is_forecast(given.input_options.get("ahead"), None if is_new_task(given.task) else _task(given, None))
 
 
 def _clients(given: Given) -> dict[str, tuple[Any, ...]]:

@@ -9,7 +9,6 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.spool import JoinedRows, Spool
-from edgetrain.common.text.durations import describe_duration
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import DataIndex
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
@@ -71,7 +70,7 @@ class ForecastSource(LogSource):
             raise DataFileInvalid(lack)
 
     def _explain_lack(self, log: _Log, counts: Counter[str]) -> str:
-        horizon = describe_duration(self._settings.ahead / self._settings.rate)
+        horizon = self._settings.describe_samples(self._settings.ahead)
         further = f", and a reading {horizon} later; or a task with a shorter window"
         return explain_no_window(log.where, self._settings, log.series.seconds, counts, further)
 

@@ -24,7 +24,13 @@ from edgetrain.datasets.logs.lengths import (
 )
 from edgetrain.datasets.logs.opening import open_new_logs
 from edgetrain.datasets.logs.sensors import parse_sensors
-from edgetrain.datasets.logs.survey import Clock, find_slow_channels, survey_clock, survey_series_clock
+from edgetrain.datasets.logs.survey import (
+    Clock,
+    check_first_series,
+    find_slow_channels,
+    survey_clock,
+    survey_series_clock,
+)
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS, LINEAR, SMALL, write_forecast_task, write_window_task
 from edgetrain.datasets.options import DataOptions, Learned
 from edgetrain.datasets.proposals import (
@@ -68,7 +74,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     )
     sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
     settings = _make_settings(options, clock, channels, survey, sensors)
-    if tables is not None and public is None and not settings.is_forecast:
+    if tables is not None and settings.is_forecast:
+        check_first_series(tables, settings)
+    elif tables is not None and public is None:
         settings = settings.model_copy(update={"slow_channels": find_slow_channels(tables, settings)})
     if tables is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
@@ -83,7 +91,7 @@ def propose_task(request: TaskRequest) -> Proposal:
         *([tables.label_reason] if tables is not None and tables.label_reason else [label, content]),
         *others,
         f"An example is a window of {settings.length} samples, and one starts every "
-        f"{describe_duration(settings.hop / settings.rate)} (use --hop to change it).",
+        f"{settings.describe_samples(settings.hop)} (use --hop to change it).",
         f"The model is {model}, {DESCRIPTIONS[model]}.",
     ]
     if not survey.classes:
@@ -258,9 +266,7 @@ def _explain_clock(settings: Windows) -> list[str]:
 
 
 def _explain_forecast(settings: Windows) -> list[str]:
-    ahead, window, hop = (
-        describe_duration(one / settings.rate) for one in (settings.ahead, settings.length, settings.hop)
-    )
+    ahead, window, hop = map(settings.describe_samples, (settings.ahead, settings.length, settings.hop))
     calendar = ", and from the hour and the weekday" if settings.has_calendar else ""
     return [
         f"It forecasts {settings.channels[0]} {ahead} ahead from the last {window} of {listed(settings.channels)}{calendar} "

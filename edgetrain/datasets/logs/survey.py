@@ -131,6 +131,12 @@ def _combine_clocks(clocks: list[Clock], rate: float | None) -> Clock:
     return replace(clocks[0], rate=rate or median_low(clock.rate for clock in clocks))
 
 
+def check_first_series(logs: Logs, settings: Windows) -> None:
+    """Raise `DataFileInvalid` if the first log is not one series, so that the user need not wait for a build to hear that."""
+    for log in islice(_read_logs(logs), 1):
+        RowParser(settings, Counter()).order_whole(log)
+
+
 def find_slow_channels(logs: Logs, settings: Windows) -> dict[str, float]:
     """Return the channels of the first logs that are too slow to be interpolated, with the seconds for which a reading holds."""
     steps = defaultdict[str, list[float]](list)

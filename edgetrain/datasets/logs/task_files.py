@@ -2,7 +2,6 @@
 
 from typing import Final
 
-from edgetrain.common.text.durations import describe_duration
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.proposals import (
     LABEL_RESCALING,
@@ -109,12 +108,12 @@ def _format_settings(settings: Windows) -> str:
     """Return the assignment of `input_kind`, with remarks."""
     remarks = {
         "rate": "samples in a second; logs with another rate are resampled",
-        "length": f"samples, which is {describe_duration(settings.length / settings.rate)}",
+        "length": f"samples, which is {settings.describe_samples(settings.length)}",
         "hop": "samples from one window to the next",
         "max_gap": "no window spans a longer step between two readings, in samples",
         "slow_channels": "the seconds for which a reading stays valid",
         "label_at": 'or "mean", for the mean of a window\'s labels',
-        "ahead": f"samples, which is {describe_duration(settings.ahead / settings.rate)}",
+        "ahead": f"samples, which is {settings.describe_samples(settings.ahead)}",
         "has_calendar": "the hour and the weekday are inputs, so times have to be dates",
     }
     values = {

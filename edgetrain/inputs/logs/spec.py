@@ -8,6 +8,7 @@ from pydantic import Field, PositiveFloat, model_validator
 
 from edgetrain import limits
 from edgetrain.common.text.durations import SECONDS, TimeUnit, describe_duration
+from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_groups import READING
 from edgetrain.contracts.predictions import ModelInterface
@@ -111,6 +112,12 @@ class Windows(InputSettings):
         samples = round(season * self.rate)
         return samples if 1 < samples <= self.length else 0
 
+    def describe_samples(self, samples: int) -> str:
+        """Return the time that samples take, or their rows if these have neither a clock nor a rate."""
+        if self.time_column is None and self.rate == 1:
+            return counted(samples, "row")
+        return describe_duration(samples / self.rate)
+
     def compute_naive_answers(self, x: "Array", /) -> "dict[str, Array]":
         """Return each channel's last value; for a forecast that of the first, and its latest at the same time of a day and a week."""
         if not self.is_forecast:
@@ -190,10 +197,10 @@ class Windows(InputSettings):
 
     def describe(self) -> str:
         """Describe the windows, to follow "takes"."""
-        window, hop, ahead = (describe_duration(one / self.rate) for one in (self.length, self.answer_hop, self.ahead))
+        window, hop, ahead = map(self.describe_samples, (self.length, self.answer_hop, self.ahead))
         channels = ", ".join(self.channels)
         if self.is_forecast:
-            return f"the last {window} of a log with a row every {hop} ({channels}), to forecast {ahead} ahead"
+            return f"the last {window} of a log in steps of {hop} ({channels}), to forecast {ahead} ahead"
         return f"windows of {window} every {hop} at {self.rate:g} Hz ({channels})"
 
     def describe_instance(self, _interface: ModelInterface, /) -> str:

@@ -101,6 +101,7 @@ def test_two_meters_of_one_client_stay_apart_and_both_test(generate):
     ("log", "given", "message"),
     [
         (make_log(), {"ahead": "90min"}, "a row every 1 h: expected 1 to 4,096 whole steps"),
+        (pd.concat([make_log(), make_log().assign(kwh=0.5)]), {}, "for the same time.*--client-column"),
         (make_log(), {"ahead": "1min"}, "a row every 1 h"),
         (make_log(), {"ahead": "3"}, "or whole rows, such as 30rows"),
         (make_log(), {"learn": "classes"}, "--learn classes cannot be combined with --ahead"),
