@@ -38,3 +38,9 @@ def test_a_device_answers_streams_as_the_simulated_models_answer_files(tmp_path:
         labels[task] = [row["prediction"] for row in rows]
     assert [label for label, _ in groupby(labels["moves"])] == ["sit", "walk", "run"]
     assert labels["whistles"][::2] == ["up", "background", "down"]
+    (verdict,) = (text for command, text in printed.items() if "simulate --task load" in command)
+    assert "the best naive answer" in verdict
+    assert "Warning" not in verdict
+    forecasts = re.findall(r"^2026.*", printed["edgetrain predict load-model week.csv"], re.M)
+    assert len(forecasts) == 25
+    assert forecasts[-1].split(",")[2].startswith("2026-03-10T00:00")
