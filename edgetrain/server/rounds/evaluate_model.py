@@ -192,7 +192,9 @@ def _record_final_quality(
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
     if assessment is not None:
         assessment = assessment.with_client_results(rank_evaluations(last.clients or (reported or last).clients))
-        shown = drop_examples(assessment) if run.is_protected else assessment
+        shown = assessment
+        if run.is_protected:
+            shown = drop_examples(assessment).model_copy(update={"naive": {}, "has_dates": False})
         if run.divides_test_set:  # the rows are numbered as in the whole test set
             rows = range(index.test_examples)[TEST_HALF]
             shown = shown.model_copy(

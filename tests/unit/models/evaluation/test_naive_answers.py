@@ -9,7 +9,10 @@ from edgetrain.contracts.metrics import MAE, RMSE
 from edgetrain.inputs.tables.columns import Category, Columns, Date, Number
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.models.runtime.metrics.assessing import assess_answers
+from edgetrain.server.rounds import evaluate_model
 from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import put_program
+from tests.helpers.rounds.privacy import published, world
 
 NUMBERS = Category("zone", ["a", "b"]), Number("steady", mean=3, gaps=True), Number("spiky")
 TRUTH = np.arange(1000, dtype=np.float32)[:, None]
@@ -68,3 +71,13 @@ def test_many_examples_that_cannot_rule_out_the_constant_give_a_warning(step, is
     assert (verdict.is_poor, "so few examples" in verdict.summary) == (is_poor, not is_poor)
     assert ("not clearly better than the best constant" in str(verdict)) == is_poor
     assert ("`--ahead 1h`" in str(verdict)) == is_poor
+
+
+@pytest.mark.parametrize("privacy", [None, {"noise_multiplier": 1.0}])
+def test_a_private_run_publishes_no_naive_answer_even_on_a_public_test_set(monkeypatch, privacy):
+    monkeypatch.setattr(evaluate_model, "assess_on", lambda *_: judge(TRUTH + 1.5).assessment)
+    federation = world()
+    put_program(federation.stores)
+    assessment = published(federation, "run", privacy=privacy).lineage["assessment"]
+    assert "baseline" in assessment
+    assert ("naive" in assessment) == (privacy is None)
