@@ -18,7 +18,8 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.public_values import parse_classes
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.declarations import find_settings
+from edgetrain.inputs.declarations import find_settings, require_settings
+from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.registry import list_formats
 from edgetrain.tasks.base import Task, advise_generating
 
@@ -79,6 +80,8 @@ def open_named_data(
     has_clients = (options.clients, options.client_column, owner) != (None, None, None)
     if name == "csv" and path.is_file() and not has_clients and not is_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
+    if frames and is_forecast(options.ahead, task):
+        frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
     chosen = FolderOptions(
         format=name,
         owner=owner,
@@ -97,6 +100,14 @@ def is_forecast(ahead: object, task: Task | None) -> bool:
     """Return whether the option or the task asks for a forecast. Its one table is one series, and so one client."""
     settings = None if task is None else find_settings(task)
     return ahead is not None or (settings is not None and settings.is_forecast)
+
+
+def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
+    """Return a forecast's DataFrame with the dates of its index in the column of the clock."""
+    from edgetrain.datasets.tables.frames import convert_to_log
+
+    own = str(frame.index.name or "time") if task is None else require_settings(task, Windows).time_column
+    return convert_to_log(frame, options.time_column or own, "")
 
 
 def _format_input(value: object) -> str:

@@ -36,7 +36,7 @@ FOLDERS: Final = "Your own data, one part per client"
 TABLES: Final = "Tables"
 TABLE_FORMS: Final = "How the tables are written"
 IMAGES: Final = "Images"
-RECORDINGS: Final = "Motion and sound"
+RECORDINGS: Final = "Logs and sound"
 PUBLIC: Final = "Public values, for private runs (docs/privacy.md)"
 #: The panels of the help, in their order.
 DATA_TOPICS: Final = (DATASET, FOLDERS, TABLES, TABLE_FORMS, IMAGES, RECORDINGS, SPLIT, PUBLIC)

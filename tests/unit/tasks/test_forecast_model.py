@@ -63,3 +63,11 @@ def test_a_meter_that_stands_still_is_forecast_to_stay(folder, reading):
 def test_noise_is_refused_with_what_a_forecast_offers(folder, option):
     with chdir(folder), pytest.raises(InvalidRunInput, match="--secure-aggregation hides"):
         edgetrain.simulate("load", data="logs", **{option: 3})
+
+
+def test_one_dataframe_with_dates_in_its_index_is_one_series(folder):
+    with chdir(folder):
+        log = make_log(0).set_index("time")
+        result = edgetrain.simulate("single", data=log, label_column="kwh", ahead="2h", baselines=False)
+    assert "on 147 test examples" in result.verdict.summary
+    assert result.verdict.warning is None
