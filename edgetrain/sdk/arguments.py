@@ -531,7 +531,7 @@ def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:
     options = resolve_options(replace(given, test=None))
     column = options.client_column if options.client_column in given.test.columns else None
     options = replace(options, clients=None, alpha=None, client_column=column, test_share=0)
-    source = open_named_data(options, frames={"test": given.test}).source(task)
+    source = open_named_data(options, task=task, frames={"test": given.test}).source(task)
     parts = [*source]
     if not parts:
         raise UsageError(". ".join(["test has no examples: expected at least one", *source.notes]))

@@ -259,7 +259,7 @@ def test_a_file_keeps_its_earlier_side_with_another_seed(task):
         ("--task shades --csv strings", "task shades takes beads, not tables"),
         ("--task digits --data strings", "task digits does not declare that it takes beads"),
         ("--task digits --csv strings --window 2s", "--window is for logs, which task digits does not take"),
-        ("--task other --csv strings --hop 1s", "--hop is for logs: expected --window, too"),
+        ("--task other --csv strings --hop 1s", "--hop is for logs: expected --window or --ahead, too"),
         ("--task other --csv strings --window 1s --text-column a", "--text-column has no effect on logs"),
     ],
 )
