@@ -18,7 +18,7 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.public_values import parse_classes
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.declarations import find_settings, require_settings
+from edgetrain.inputs.declarations import is_forecast, require_settings
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.registry import list_formats
 from edgetrain.tasks.base import Task, advise_generating
@@ -78,9 +78,9 @@ def open_named_data(
 
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
     has_clients = (options.clients, options.client_column, owner) != (None, None, None)
-    if name == "csv" and path.is_file() and not has_clients and not is_forecast(options.ahead, task):
+    if name == "csv" and path.is_file() and not has_clients and not wants_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
-    if frames and is_forecast(options.ahead, task):
+    if frames and wants_forecast(options.ahead, task):
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
     chosen = FolderOptions(
         format=name,
@@ -96,10 +96,9 @@ def open_named_data(
     return Folder(path, chosen, frames)
 
 
-def is_forecast(ahead: object, task: Task | None) -> bool:
+def wants_forecast(ahead: object, task: Task | None) -> bool:
     """Return whether the option or the task asks for a forecast. Its one table is one series, and so one client."""
-    settings = None if task is None else find_settings(task)
-    return ahead is not None or (settings is not None and settings.is_forecast)
+    return ahead is not None or (task is not None and is_forecast(task))
 
 
 def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:

@@ -25,9 +25,9 @@ from edgetrain.datasets.from_options import (
     TEST_SHARE,
     TESTED,
     has_public_values,
-    is_forecast,
     open_named_data,
     open_source,
+    wants_forecast,
     with_test_clients,
 )
 from edgetrain.datasets.holdout.train_test_split import ImportHoldOut
@@ -447,7 +447,7 @@ def _table_options(given: Given) -> DataOptions:
 
 def _is_one_series(given: Given) -> bool:
     """Return whether a single table is a forecast's, which is not divided among made-up clients."""
-    return is_forecast(given.input_options.get("ahead"), None if is_new_task(given.task) else _task(given, None))
+    return wants_forecast(given.input_options.get("ahead"), None if is_new_task(given.task) else _task(given, None))
 
 
 def _clients(given: Given) -> dict[str, tuple[Any, ...]]:

@@ -7,8 +7,7 @@ from edgetrain.datasets.logs.opening import open_logs
 from edgetrain.datasets.logs.window_source import LogSource
 from edgetrain.datasets.opening import Folder
 from edgetrain.datasets.sources import ClientSource
-from edgetrain.inputs.declarations import require_settings
-from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.declarations import is_forecast
 from edgetrain.tasks.base import Task
 
 
@@ -18,7 +17,7 @@ def open_source(task: Task, folder: Folder) -> ClientSource:
     logs = open_logs(folder, task)
     if logs.has_test and options.has_share and options.hold_out.share:
         raise own_test_set()
-    make_source = ForecastSource if require_settings(task, Windows).is_forecast else LogSource
+    make_source = ForecastSource if is_forecast(task) else LogSource
     return make_source(
         task,
         logs,

@@ -5,7 +5,7 @@ from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunInput, TaskSp
 from edgetrain.contracts.trainers import DP_SGD
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.examples import calibrate_example_noise
-from edgetrain.inputs.declarations import find_settings
+from edgetrain.inputs.declarations import find_settings, is_forecast
 
 
 def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
@@ -63,9 +63,9 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
 
     `by_owners` means that sites or devices hold all examples.
     """
-    settings = find_settings(spec)
-    if settings is not None and settings.is_forecast:
+    if is_forecast(spec):
         return find_task_obstacle(spec)
+    settings = find_settings(spec)
     if settings is None or (cause := settings.explain_shared_data(by_owners=by_owners)) is None:
         return None
     again = "" if by_owners else ", and import the data again"
@@ -77,7 +77,7 @@ def find_shared_data(spec: TaskSpec, *, by_owners: bool) -> str | None:
 
 def find_task_obstacle(spec: TaskSpec) -> str | None:
     """Return a sentence about what in a task would escape the noise of any `example_privacy`, or None if nothing would."""
-    if (settings := find_settings(spec)) is not None and settings.is_forecast:
+    if is_forecast(spec):
         return (
             f"example_privacy cannot cover task {spec.task!r}, because each reading of a forecast is in many windows, and the label of "
             "another: train it without noise; --secure-aggregation hides each client's sums"

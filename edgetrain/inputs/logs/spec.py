@@ -11,6 +11,7 @@ from edgetrain.common.text.durations import SECONDS, TimeUnit, describe_duration
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.option_groups import READING
+from edgetrain.contracts.assessment import LAST_VALUE
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.inputs.base import InputKind, InputSettings
 from edgetrain.inputs.tables.spec import CSV, ENDINGS
@@ -122,7 +123,7 @@ class Windows(InputSettings):
         """Return each channel's last value; for a forecast that of the first, and its latest at the same time of a day and a week."""
         if not self.is_forecast:
             return {f"the column {name}": x[:, -1, at] for at, name in enumerate(self.channels)}
-        answers = {"the last value": x[:, -1, 0]}
+        answers = {LAST_VALUE: x[:, -1, 0]}
         for noun, season in (("day", SECONDS["d"]), ("week", WEEK)):
             if samples := self.count_samples(season):
                 seasons = math.ceil(self.ahead / samples)

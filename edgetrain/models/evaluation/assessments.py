@@ -7,7 +7,7 @@ from typing import Final
 from edgetrain.common.text.figures import counted, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import SHORT_METRICS, metric_of
-from edgetrain.contracts.assessment import AnswerResults, Assessment
+from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
@@ -181,6 +181,8 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
         return f"{FORECAST} Otherwise try {remedy}."
     if naive is not None and naive.is_lost and naive.error < found.baseline.get(naive.metric, math.inf):
         return f"Try {remedy}, or use that answer in place of a model."
+    if LAST_VALUE in found.naive:
+        return "Try longer logs, more clients, or a new task with a shorter `--ahead`."
     if found.numbers:
         return f"Try {remedy}, and check that the inputs say something about the labels; a network needs them scaled."
     scores, baseline = found.scores, found.baseline

@@ -5,12 +5,13 @@ from heapq import nlargest
 from edgetrain.contracts import DataIndex, RunInput, TaskSpec
 from edgetrain.contracts.learners import LearnerSettings, LearnerSpec
 from edgetrain.errors import InvalidRunInput
+from edgetrain.inputs.declarations import is_forecast
 
 
 def advise_network(spec: TaskSpec) -> str:
     """Return how to get a task that can have differential privacy, in place of this one with a learner."""
     name = f"{spec.task[:50]}_private"
-    if spec.learner is not None and spec.learner.settings.get("is_relative"):
+    if is_forecast(spec):
         return "train without noise, which forecasts do not offer; --secure-aggregation hides each client's sums"
     if spec.is_standalone:
         command = f"`edgetrain tasks new {name} --label-column NAME --classes A,B --bounds COLUMN=LOW:HIGH`"

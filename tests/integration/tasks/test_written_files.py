@@ -23,6 +23,7 @@ from edgetrain.tasks.files.new_task import write_task
 from edgetrain.tasks.pretrained.table import list_networks
 from edgetrain.tasks.registry import get_task, task_names
 from tests.helpers import data_kinds
+from tests.helpers.meters import make_meter
 from tests.helpers.sounds import make_whistle, write_whistles
 
 pytestmark = pytest.mark.slow
@@ -48,12 +49,19 @@ def write_table(folder):
     (folder / "pumps.csv").write_text("\n".join(["heat,hall,day,remark,wear,label", *rows]))
 
 
+def write_meter(folder):
+    folder.mkdir()
+    make_meter(200).assign(heat=np.sin(range(200))).to_csv(folder / "home.csv", index=False)
+
+
 #: A generated task's name -> the format of its data, their writer, further data options, and `--model`.
 GENERATED = {
     "tables_classes": ("csv", write_table, {"text_column": ["remark"]}, None),
     "tables_numbers": ("csv", write_table, {"label_column": "wear"}, None),
     "tables_trees": ("csv", write_table, {}, "trees"),
     "logs_motion": ("csv", data_kinds.logs, {"window": "1s"}, None),
+    "logs_forecast": ("csv", write_meter, {"ahead": "1h", "label_column": "kwh"}, None),
+    "logs_numbers": ("csv", write_meter, {"window": "8rows", "label_column": "kwh"}, None),
     **{f"images_{name}": ("images", data_kinds.classes, {"clients": 2}, name) for name in list_networks("images")},
     **{f"audio_{name}": ("audio", write_whistles, {}, name) for name in list_networks("audio")},
 }
@@ -113,7 +121,7 @@ def test_generated_tasks_name_only_the_declared_api(task_files):
 
 def test_generated_classifiers_count_by_class(task_files):
     others = {file.stem for file in task_files if "balanced_accuracy" not in get_task(str(file)).metrics}
-    assert others == {"tables_numbers", "short", "full"}, "a regression, and the two templates"
+    assert others == {"tables_numbers", "logs_forecast", "logs_numbers", "short", "full"}, "regressions and templates"
 
 
 def test_the_model_of_every_generated_and_built_in_task_loads_without_edgetrain(task_files, tmp_path):

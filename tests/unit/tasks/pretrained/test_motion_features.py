@@ -20,6 +20,13 @@ def test_statistics_and_spectra_are_those_of_scipy():
     np.testing.assert_allclose(features[9:12], np.log(power[1:4] / 8 + 1e-5) / 4 + 2, atol=1e-3)
 
 
+def test_trends_add_the_last_sample_and_the_rise_of_numpys_line():
+    x = np.random.default_rng(0).normal(size=(1, 30, 2))
+    usual, more = (np.asarray(backbones.motion(30, [0, 0], [1, 1], trends=size)(x))[0] for size in (0, 4))
+    expected = np.r_[usual, x[0, -1], 4 * np.polyfit(np.linspace(0, 1, 30), x[0], 1)[0]]
+    np.testing.assert_allclose(more[: len(expected)], expected, atol=1e-4)
+
+
 @pytest.mark.parametrize(("length", "channels"), [(8, 1), (129, 3), (4096, 64)])
 def test_features_stay_small_for_still_sensors_and_glitches(length, channels):
     x, network = np.zeros((2, length, channels), np.float32), backbones.motion(length, [0] * channels, [1] * channels)
@@ -37,7 +44,9 @@ def test_onnx_computes_the_features_and_the_gelu_that_whisper_needs(tmp_path):
     from edgetrain.models.inference.onnx_model import load_onnx_runtime
     from edgetrain.tasks.export.onnx_files import export_graph
 
-    model = Sequential([layers.Input((16, 2)), backbones.motion(16, [0, 0], [1, 1]), layers.Activation("gelu")])
+    model = Sequential(
+        [layers.Input((16, 2)), backbones.motion(16, [0, 0], [1, 1], trends=1), layers.Activation("gelu")]
+    )
     export_graph(model, TensorSpec(name="x", shape=(16, 2)), file := tmp_path / "model.onnx")
     x = np.random.default_rng(0).normal(size=(3, 16, 2)).astype(np.float32)
     np.testing.assert_allclose(
