@@ -1,5 +1,6 @@
 """Clocks in several columns, which are named as in `Date+Time` or `year+month+day+hour`."""
 
+import re
 from collections.abc import Collection
 from dataclasses import replace
 from itertools import takewhile
@@ -14,7 +15,9 @@ from edgetrain.inputs.tables.table import Table
 PLUS: Final = "+"
 PARTS: Final = ("year", "month", "day", "hour", "minute", "second")
 DATE_PARTS: Final = 3
+#: Under these names, `18` and `18.00.00` are times of day, too.
 TIME_NAMES: Final = ("time", "hour", "hr")
+SHORT_TIME: Final = re.compile(r"[012]?\d(\.\d\d\.\d\d)?")
 #: The rows that show whether dates have a time of their own.
 FIRST_ROWS: Final = 100
 
@@ -31,8 +34,14 @@ def find_split_clock(table: Table, taken: Collection[str] = ()) -> str | None:
         return None
     if len(parts) > DATE_PARTS or (len(parts) == DATE_PARTS and not dates):
         return PLUS.join(parts)
-    times = [at for at in free if at not in dates and (forms.get(at) == "time" or top.names[at].lower() in TIME_NAMES)]
+    times = [at for at in free if forms.get(at) == "time" or _has_short_times(top, at)]
     return f"{top.names[dates[0]]}{PLUS}{top.names[times[0]]}" if dates and times else None
+
+
+def _has_short_times(table: Table, place: int) -> bool:
+    """Return whether a column is named as a time of day, and has hours or times with dots."""
+    texts = filter(None, map(read_cell_text, table.columns[place]))
+    return table.names[place].lower() in TIME_NAMES and all(map(SHORT_TIME.fullmatch, texts))
 
 
 def list_clock_columns(table: Table, name: str | None) -> list[str]:

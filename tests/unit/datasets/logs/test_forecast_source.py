@@ -67,6 +67,13 @@ def test_the_label_is_the_first_channel_and_no_part_of_the_clock_is_one(generate
     assert (settings.channels, settings.time_column, settings.rate) == (("kwh", "heat"), "Date+Hour", 1 / 3600)
 
 
+def test_a_unix_time_beside_a_date_is_the_whole_clock(generate):
+    log = make_log()
+    log = log.assign(date=log.time.dt.date, time=log.time.map(pd.Timestamp.timestamp))
+    settings = find_settings(generate({"one": log}, ahead="1h")[0])
+    assert (settings.time_column, settings.has_calendar) == ("time", True)
+
+
 def test_the_latest_fifth_tests_and_no_training_label_is_in_its_future(generate):
     train, test = generate({"one": make_log()[::-1]}, ahead="4h", window="8rows")[1]()
     assert list_ends(test) == [*range(87, 107)]
