@@ -2,7 +2,7 @@
 
 from collections import Counter
 from itertools import pairwise
-from typing import Final
+from typing import Final, Self
 
 import numpy as np
 
@@ -82,6 +82,15 @@ class ForecastCutter:
     def _begin_anew(self) -> None:
         self._histories = [_History() for _ in range(self._settings.shape[1])]
         self._previous = np.nan
+
+    def adopt_readings(self, earlier: Self) -> None:
+        """Continue with the readings that a cutter with other settings has of the same channels."""
+        known = dict(zip(earlier._settings.channels, earlier._histories, strict=False))
+        for at, name in enumerate(self._settings.channels):
+            self._histories[at] = known.get(name, self._histories[at])
+        if self._settings.has_calendar and earlier._settings.has_calendar:
+            self._histories[-1] = earlier._histories[-1]
+        self._previous = earlier._previous
 
     def feed(self, seconds: Array, values: Array, is_wanted: Array | None = None) -> Cut:
         """Add rows as `WindowCutter.feed` does. Return the windows that end at them, or only at the wanted ones."""
