@@ -9,7 +9,7 @@ from edgetrain.clients.device.answered import Progress
 from edgetrain.clients.device.feeds import PIECE_BYTES
 from edgetrain.clients.device.inputs import Input, Notice
 from edgetrain.clients.device.lines import Lines
-from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes
+from edgetrain.clients.device.recordings import BinaryRecording, follows_bytes, is_forecaster
 from edgetrain.inputs.examples import InputOrigin
 from edgetrain.models.inference.predictor import Predictor
 
@@ -106,6 +106,8 @@ class GrowingFile:
             self._begin()
         elif before.size:
             self._reader.count_rest_as_answered(predictor)
+        elif is_forecaster(predictor):  # a meter may pause within a line for longer than a restart takes
+            self.has_grown = True
         self._before = None
         file.seek(0)
 

@@ -13,7 +13,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.clients.device.inputs import Chunk, Input, Instances, Notice, Part
-from edgetrain.clients.device.recordings import Cutting, find_follower, find_form
+from edgetrain.clients.device.recordings import Cutting, find_follower, find_form, is_forecaster
 from edgetrain.clients.device.records import Line, Records
 from edgetrain.clients.device.refusals import Refusal, classify_unanswered
 from edgetrain.common.text.code_pages import decode_known
@@ -73,6 +73,8 @@ class Lines:
         self._is_marked = False
         #: The last line, if it was answered before its line end.
         self._early: str | None = None
+        #: The state before that line. A forecast returns to it if the line grows, or it would keep the incomplete reading.
+        self._cutting_before_early = self.cutting
         #: The unfinished line that was last taken as complete. It waits no longer, even if it was refused as a header.
         self._flushed: Line | None = None
         #: A missing value for each key that the JSON lines of a log have had.
@@ -92,12 +94,16 @@ class Lines:
                 del lines[0]
             else:
                 yield Notice(f"{self._file}, line {lines[0][0]} has grown since it was answered, and is answered again")
+                if is_forecaster(predictor):
+                    self.cutting = self._cutting_before_early
             self._early = None
         yield self._make_chunk(predictor, lines, is_last=is_last)
 
     def flush(self, predictor: Predictor) -> Iterator[Input]:
         """Yield what waits, as if the text had ended. If its last line grows nevertheless, it is answered again."""
         lines = [] if self._rest == self._early else [(self._number + 1, self._rest)]
+        if lines:
+            self._cutting_before_early = self.cutting
         self._flushed = self._number + 1, self._rest
         self._remember_rest()
         yield self._make_chunk(predictor, lines, is_last=True)

@@ -54,6 +54,12 @@ def follows_bytes(predictor: Predictor) -> bool:
     return find_follower(predictor) is not None and find_form(predictor) is None
 
 
+def is_forecaster(predictor: Predictor) -> bool:
+    """Return whether a version forecasts a log."""
+    follower = find_follower(predictor)
+    return follower is not None and follower.settings.is_forecast
+
+
 def list_parts(batch: ExampleBatch, file: str, first: int) -> list[Part]:
     """Return a batch's messages and its examples, which are numbered from `first`."""
     parts: list[Part] = [*map(Notice, batch.notes)]

@@ -12,11 +12,12 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.decoding import encoding_of
-from edgetrain.common.text.durations import SECONDS
+from edgetrain.common.text.durations import SECONDS, describe_duration
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
 from edgetrain.inputs.logs.cutter import EMPTY, GAPS, INCOMPLETE, Cut
+from edgetrain.inputs.logs.forecast_cutter import WITHOUT_READING
 from edgetrain.inputs.logs.ordering import RESTARTS
 from edgetrain.inputs.logs.reader import LogReader, make_reading
 from edgetrain.inputs.logs.rows import WITHOUT_TIME, RowParser
@@ -34,6 +35,8 @@ LOSSES: Final = (GAPS, RESTARTS, WITHOUT_TIME, EMPTY)
 HEAD_BYTES: Final = 1 << 14
 #: The rows that may come late, and still be put in order while a log grows.
 MAX_LATE_ROWS: Final = 10
+#: The jumps back of its clock with which a forecast's log still counts as growing. One with the newest day first has more.
+MAX_RESTARTS: Final = 2
 
 
 class LogStream:
@@ -42,12 +45,13 @@ class LogStream:
     def __init__(self, settings: Windows, origin: InputOrigin) -> None:
         self._where, self._reader = origin.where, LogReader(settings, *_parse_options(origin))
         self._told = Counter[str]()
-        self._losses = {*LOSSES, *map(INCOMPLETE.format, settings.channels)}
+        self._losses = _list_losses(settings)
+        self._first_notes = (_explain_wait(origin.where, settings),) if settings.is_forecast else ()
 
     def continue_with(self, settings: Windows) -> None:
-        """Begin the windows of another model at the next row."""
+        """Cut the windows of another model from the next row on."""
         self._reader.continue_with(settings)
-        self._losses.update(map(INCOMPLETE.format, settings.channels))
+        self._losses.update(_list_losses(settings))
 
     def feed(self, table: Table) -> ExampleBatch:
         """Return the windows that further rows complete, or raise `DataFileInvalid` if a column is missing."""
@@ -73,10 +77,13 @@ class LogStream:
         """Return the windows with their times. Every loss is counted, and other irregularities are named when they first occur."""
         cut, counts = Cut.join([one for one in outcomes if isinstance(one, Cut)]), self._reader.counts
         told, self._told = self._told, counts
+        news = [f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)]
+        notes = (*self._first_notes, *news)
+        self._first_notes = ()
         return ExampleBatch(
             cut.x,
             self._reader.format_spans(cut),
-            notes=tuple(f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)),
+            notes=notes,
             faults=tuple(one for one in outcomes if isinstance(one, str)),
             gaps=tuple(f"{remark}: {where}" for remark in (counts - told).elements() if remark in self._losses),
         )
@@ -89,8 +96,8 @@ class LogFollower(Follower):
     ending = ".csv"
 
     def __init__(self, settings: Windows) -> None:
-        self.settings, self.rows_per_hop = settings, settings.hop
-        self.window_seconds, self.hop_seconds = settings.length / settings.rate, settings.hop / settings.rate
+        self.settings, self.rows_per_hop = settings, settings.answer_hop
+        self.window_seconds, self.hop_seconds = settings.length / settings.rate, settings.answer_hop / settings.rate
         columns = Columns(*map(Number, settings.list_columns()), missing=settings.missing)
         self.form = Form("classification", (), (), columns)
 
@@ -113,7 +120,12 @@ class LogFollower(Follower):
             _, rows = parser.order_whole(parser.sensors.spread_rows(table))
         except DataFileInvalid:  # its lines are then named one by one
             return True
-        return bool((np.abs(rows - np.sort(rows)) <= MAX_LATE_ROWS * max(1, len(self.settings.sensors))).all())
+        max_late = MAX_LATE_ROWS * max(1, len(self.settings.sensors))
+        if (np.abs(rows - np.sort(rows)) <= max_late).all():
+            return True
+        # A whole log of a forecast is sorted across the restarts of its clock, too.
+        steps = np.diff(np.argsort(rows))
+        return self.settings.is_forecast and bool((steps < 0).sum() <= MAX_RESTARTS)
 
     def write_example(self, x: Array, label: tuple[str, str]) -> bytes:
         """Return a window as CSV at the task's rate. Its times count from 0, so that a spreadsheet does not round them."""
@@ -131,6 +143,23 @@ class LogFollower(Follower):
             writer.writerow(columns)
         writer.writerows(zip(*columns.values(), strict=True))
         return text.getvalue().encode("utf-8-sig")
+
+
+def _list_losses(settings: Windows) -> set[str]:
+    """Return the irregularities that cost windows. A row without a forecast's series may be that of a faster channel."""
+    losses = {*LOSSES, *map(INCOMPLETE.format, settings.channels)}
+    if len(settings.channels) == 1:
+        losses.add(WITHOUT_READING.format(*settings.channels))
+    return losses
+
+
+def _explain_wait(where: str, settings: Windows) -> str:
+    """Say why the first rows of a log get no forecast."""
+    window = describe_duration(settings.length / settings.rate)
+    return (
+        f"{where}: the first forecast needs a whole window of {window} ({settings.length:,} rows), and then each row gets one. "
+        "A log that begins with earlier readings is answered at once"
+    )
 
 
 def _parse_options(origin: InputOrigin) -> tuple[float | None, str | None]:

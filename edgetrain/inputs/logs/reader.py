@@ -55,9 +55,11 @@ class LogReader:
         return +self._cutter.counts
 
     def continue_with(self, settings: Windows) -> None:
-        """Cut further rows with other settings. Their windows begin anew, as after a gap."""
+        """Cut further rows with other settings. Their windows begin anew, as after a gap, except for those of forecasts."""
         cutter = make_cutter(settings)
         cutter.counts.update(self._cutter.counts)
+        if isinstance(cutter, ForecastCutter) and isinstance(self._cutter, ForecastCutter):
+            cutter.adopt_readings(self._cutter)
         self._settings, self._cutter = settings, cutter
         self._parser.continue_with(settings, cutter.counts)
 

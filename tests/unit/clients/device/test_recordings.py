@@ -1,6 +1,5 @@
 """A device that follows a log or a sound: pipes, files and folders, new versions, its health, and what it keeps."""
 
-import io
 import json
 import struct
 from dataclasses import replace
@@ -26,6 +25,7 @@ from edgetrain.inputs import Sound, Windows
 from edgetrain.inputs.logs.spec import LOGS
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.fleet.devices import list_devices
+from tests.helpers.fakes.pipes import Pipe
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 from tests.helpers.object_sizes import measure_contents
 
@@ -81,18 +81,6 @@ CASES = {
         compute_answers(AX[:40], 20, 10),
     ),
 }
-
-
-class Pipe(io.BytesIO):
-    """Gives pieces of text or bytes, and calls the functions between them."""
-
-    def __init__(self, *pieces):
-        self.pieces = iter(pieces)
-
-    def read1(self, _size=-1):
-        while callable(piece := next(self.pieces, b"")):
-            piece()
-        return piece.encode() if isinstance(piece, str) else piece
 
 
 class Listener:

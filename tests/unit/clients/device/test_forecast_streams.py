@@ -1,0 +1,129 @@
+"""A device that forecasts a meter: each row is answered at once, and only once."""
+
+import itertools
+
+import pandas as pd
+import pytest
+
+from edgetrain.clients.device.answered import Answered
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.folders import Files
+from edgetrain.clients.device.keeping import Keeper, KeepOptions
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.sources import StandardInput
+from edgetrain.errors import UsageError
+from edgetrain.sdk.fleet.devices import list_devices
+from tests.helpers.fakes.pipes import Pipe
+from tests.helpers.fakes.predictors import use_matrices
+from tests.helpers.meters import FORECAST, expect_forecasts, list_forecasts, make_forecaster, make_meter
+
+METER = make_meter(20)
+EXPECTED = expect_forecasts(METER)
+HEADER, *ROWS = METER.to_csv(index=False).splitlines(keepends=True)
+
+
+class Forecaster:
+    """A started device, and its answers."""
+
+    def __init__(self, machine):
+        self.machine = machine
+        self.device = machine.start(send=None)
+        self.lines = []
+        self.update(1)
+
+    def update(self, version, **changes):
+        cloud = self.machine.cloud
+        files = make_forecaster(FORECAST.model_copy(update=changes))
+        cloud.rollouts.roll_out(cloud.versions.publish("objects", version, files), 100)
+        self.device.sync()
+
+    def answer(self, source, *, is_last=False):
+        runner = Runner(self.device, source, pauses=Pauses(), tell=self.lines.append, say=self.machine.messages.append)
+        runner._look(is_last=is_last)
+        return list_forecasts(self.lines)
+
+    def listen(self, *pieces):
+        return self.answer(StandardInput(Pipe(*pieces)), is_last=True)
+
+
+@pytest.fixture
+def forecaster(machine, monkeypatch):
+    use_matrices(monkeypatch)
+    return Forecaster(machine)
+
+
+@pytest.fixture
+def log(tmp_path):
+    (tmp_path / "meter").mkdir()
+    return tmp_path / "meter" / "log.csv"
+
+
+@pytest.mark.parametrize("form", ["csv", "json", "split clock"])
+def test_each_row_of_a_pipe_is_answered_before_the_next(forecaster, machine, form):
+    rows = [HEADER + ROWS[0], *ROWS[1:]]
+    if form == "json":
+        rows = METER.astype({"time": str}).to_json(orient="records", lines=True).splitlines(keepends=True)
+    elif form == "split clock":
+        forecaster.update(2, time_column="day+time")
+        rows = [row.replace(" ", ",").replace("time", "day,time") for row in rows]
+    source = StandardInput(Pipe(*rows))
+    assert [len(forecaster.answer(source)) for _ in rows] == [0] * 11 + [*range(1, 10)]
+    assert forecaster.answer(source, is_last=True) == EXPECTED
+    assert sum("needs a whole window of 12 h" in message for message in machine.messages) == 1
+
+
+def test_a_version_with_another_window_keeps_the_history(forecaster):
+    before = HEADER + "".join(ROWS[:15])
+    answers = forecaster.listen(before, lambda: forecaster.update(2, length=16, ahead=3), *ROWS[14:])
+    assert answers == EXPECTED[:4] + expect_forecasts(METER, length=16, ahead=3)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_growing_file_keeps_its_history_over_pauses_and_restarts(forecaster, machine, log, tmp_path, restarts):
+    clock = itertools.count(step=3600).__next__
+    source = None
+    for count, unfinished in ((5, ""), (13, ""), (14, ROWS[14][:-3]), (14, ROWS[14][:-3]), (20, "")):
+        log.write_text("".join([HEADER, *ROWS[:count], unfinished]))
+        if restarts or source is None:
+            source = Files(log.parent, answered=Answered(tmp_path, log.parent, Disk(), print), clock=clock)
+        assert forecaster.answer(source) == EXPECTED[: max(0, count - 11)]
+    assert sum("needs a whole window" in message for message in machine.messages) == 1
+
+
+def test_a_reading_that_was_taken_as_complete_is_replaced_when_it_grows(forecaster, log):
+    source = Files(log.parent, clock=itertools.count(step=60).__next__)
+    log.write_text("".join([HEADER, *ROWS[:12]])[:-3])
+    (early,) = forecaster.answer(source)
+    log.write_text("".join([HEADER, *ROWS]))
+    assert forecaster.answer(source) == [early, *EXPECTED]
+
+
+def test_a_file_whose_clock_was_reset_is_still_followed(forecaster, log):
+    source = Files(log.parent)
+    reset = METER.assign(time=METER.time - pd.Timedelta(days=400))
+    for count in (15, 20):
+        pd.concat([METER, reset[:count]]).to_csv(log, index=False)
+        assert forecaster.answer(source) == EXPECTED + expect_forecasts(reset[:count])
+
+
+def test_a_file_with_the_newest_day_first_is_sorted(forecaster, log):
+    meter = make_meter(96)
+    pd.concat([meter[hour : hour + 24] for hour in (72, 48, 24, 0)]).to_csv(log, index=False)
+    assert forecaster.answer(Files(log.parent)) == expect_forecasts(meter)
+
+
+def test_a_meter_that_sends_only_times_shows_in_the_health(forecaster, cloud):
+    silent = [row.partition(",")[0] + ",\n" for row in ROWS[15:]]
+    assert forecaster.listen("".join([HEADER, *ROWS[:15], *silent])) == EXPECTED[:4]
+    forecaster.device.sync()
+    refused = list_devices(cloud.devices).devices[0].tasks[0].refused
+    assert (refused.cause, refused.count, refused.total) == ("gaps", 5, 9)
+
+
+@pytest.mark.usefixtures("forecaster")
+def test_windows_are_neither_kept_nor_sent(machine, tmp_path):
+    keeper = Keeper(KeepOptions(tmp_path), machine.folder, Disk(), print)
+    with pytest.raises(UsageError, match="leave out --keep"):
+        machine.start(send=None, keeper=keeper).predictor()
+    with pytest.raises(UsageError, match="leave out --send"):
+        machine.start(send="all").predictor()
