@@ -1,4 +1,4 @@
-"""Golden vectors for the web app's windows of logs and of sound. Each window is its start, its end, and a weighted sum of its numbers."""
+"""Golden vectors for the web app's windows of logs and of sound. Each window is its times, and a weighted sum of its numbers."""
 
 import io
 from collections.abc import Callable, Iterable, Iterator
@@ -13,6 +13,7 @@ from edgetrain.inputs.audio.encode import SoundStream
 from edgetrain.inputs.audio.wav_stream import Block
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.logs.encode import encode_file
+from tools.golden_forecasts import write_forecast_logs
 
 LOG = Windows(channels=("ax", "gz"), rate=10, length=12, hop=7, time_unit="s", missing=("-999",), decimal=".")
 SENSORS = LOG.model_copy(
@@ -41,7 +42,8 @@ def list_log_cases() -> list[dict[str, Any]]:
     """Return the windows and notes of logs as loggers write them. `expected` is None for one that is refused."""
     cases: list[dict[str, Any]] = []
     logs = [(LOG, *log) for log in _write_logs()] + [(SENSORS, *log) for log in _write_sensors()]
-    for settings, name, text in logs:
+    logs.append((LOG.model_copy(update={"label_at": "end"}), "labels at the end", logs[0][2]))
+    for settings, name, text in [*logs, *write_forecast_logs()]:
         rate = 20 if "given rate" in name else None
         case = {"name": name, "settings": settings.to_json(), "rate": rate, "csv": text}
         try:

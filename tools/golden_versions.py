@@ -21,6 +21,7 @@ from tools.golden_predictions import spec_of
 
 SOUND = Sound(window=8_000, hop=4_000)
 LOG = Windows(channels=("ax", "<i>az</i>", "gx"), rate=20, length=20, hop=10, max_gap=15)
+METER = Windows(channels=("kwh",), rate=1 / 3600, length=24, hop=5, ahead=2, has_calendar=True)
 
 
 def write(folder: Path = FOLDER) -> None:
@@ -34,6 +35,7 @@ def write(folder: Path = FOLDER) -> None:
     )
     pumps = spec_of((columns.width,), ("fine", "<b>worn</b>", "=broken"), table_columns=columns.to_json())
     of_logs: dict[str, Any] = {INPUT_KIND: LOG.to_json()}
+    of_meter: dict[str, Any] = {INPUT_KIND: METER.to_json()}
     of_sound: dict[str, Any] = {INPUT_KIND: SOUND.to_json()}
     for task, title, spec, scale in (
         ("pumps", "Failures of pumps", pumps, 0.02),
@@ -44,6 +46,7 @@ def write(folder: Path = FOLDER) -> None:
         ("moves", "How a person moves", spec_of(LOG.shape, ("walk", "sit", "climb"), **of_logs), 0.3),
         ("speeds", "How fast a person moves", spec_of(LOG.shape, ("speed",), "regression", **of_logs), 0.3),
         ("tones", "The pitch of a tone", spec_of(SOUND.shape, ("low", "<b>high</b>"), **of_sound), 0.0),
+        ("usage", "The use of electricity", spec_of(METER.shape, ("kwh",), "regression", **of_meter), 0.01),
     ):  # fmt: skip
         weights = draws.normal(0, scale, (spec.x.size, int(np.prod(spec.steps)) * len(spec.labels)))
         model = _frozen(spec, weights.astype(np.float32))

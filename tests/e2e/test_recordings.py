@@ -13,6 +13,7 @@ from edgetrain.models.inference.reading import read_file
 from tests.helpers.browser.predict_page import PLACES, VERSIONS, look_at, phone, served
 from tests.helpers.browser.site import play_tones
 from tests.helpers.browser.views import axe
+from tests.helpers.meters import make_meter
 from tests.helpers.slow import slow_except
 
 __all__ = ["phone", "served"]  # fixtures
@@ -40,7 +41,9 @@ def compare_with_python(page, task, file, where, tolerance=1e-5):
     predictor = Predictor(VERSIONS / task)
     wanted = predictor.predict(read_file(predictor, file))
     rows = page.saved()[1:]
-    assert [row[:2] for row in rows] == [[str(time).removesuffix(".0") for time in span] for span in wanted.spans]
+    assert [row[: len(wanted.spans[0])] for row in rows] == [
+        [str(time).removesuffix(".0") for time in span] for span in wanted.spans
+    ]
     np.testing.assert_allclose(page.numbers(wanted.values.shape[-1]), wanted.values, atol=tolerance, err_msg=file.name)
     return [row[2] for row in rows], [one.get("label") or "" for one in wanted.to_documents()]
 
@@ -109,6 +112,25 @@ def test_a_log(phone, tmp_path, where):
     page.field("Rate").fill("20")
     page.field("Rate").blur()
     page.answered("84 windows of day.csv")
+    assert bool(phone.sent) == (where == "the service")
+
+
+@pytest.mark.parametrize("where", slow_except(PLACES, "this device"))
+def test_a_forecast(phone, tmp_path, where):
+    make_meter(72).drop([30, 31])[::-1].to_csv(file := tmp_path / "meter.csv", index=False)
+    page = phone("usage")
+    page.run_on(where)
+    expect(page.page.get_by_text("a forecast of kwh 2 hours ahead")).to_be_visible()
+    compare_with_python(page, "usage", file, where)
+    assert page.saved()[0] == ["start", "end", "at", "predicted kwh"]
+    expect(page.answers.first.get_by_role("row")).to_contain_text(["Forecast", "2025-01-03 01:00", "2025-01-03 00:00"])
+    assert axe(page.page) == []
+    look_at(page, "forecast")
+
+    make_meter(24).to_csv(day := tmp_path / "day.csv", index=False)
+    compare_with_python(page, "usage", day, where)
+    expect(page.page.get_by_text("at 2025-01-01 01:00")).to_be_visible()
+    look_at(page, "one-forecast")
     assert bool(phone.sent) == (where == "the service")
 
 

@@ -12,7 +12,7 @@ import { decodeSound, writeWav } from "../src/recordings/sound_file";
 import { readCsv } from "../src/tables/csv";
 import { cases, expectNear } from "./golden";
 
-type Expected = readonly (readonly [start: unknown, end: unknown, sum: number])[];
+type Expected = readonly (readonly [...times: unknown[], sum: number])[];
 type SoundCase = { settings: SoundSettings; rate: number; count: number; expected: Expected };
 type LogCase = { settings: unknown; rate: number | null; csv: string; expected: Expected | null; notes: string[] };
 
@@ -22,11 +22,12 @@ const makeAnswer = (share: number) => ({ labels: ["yes", "no"], values: [[share,
 const listWindows = (parts: Iterable<Part>) => [...parts].flatMap(({ windows }) => windows);
 
 function expectWindows(windows: readonly Window[], expected: Expected): void {
-  expect(windows.map(({ start, end }) => [start, end])).toEqual(expected.map(([start, end]) => [start, end]));
+  const times = windows.map(({ start, end, at }) => [start, end, at].filter((time) => time !== undefined));
+  expect(times).toEqual(expected.map((row) => row.slice(0, -1)));
   const sums = windows.map(({ x }) => x.reduce((sum, value, at) => sum + value * Math.cos(at * at), 0));
   expectNear(
     sums,
-    expected.map(([, , sum]) => sum),
+    expected.map((row) => row.at(-1) as number),
     1e-5,
   );
 }

@@ -239,14 +239,15 @@ class Trial {
   }
 
   #showTimeline({ file }: Given, recording: Recording, timeline: Timeline): void {
-    const { entries, count } = timeline;
+    const { entries, count, hasForecasts } = timeline;
     if (count === 0) {
       this.#say("No answer: the recording ended before its first window.");
       fill(this.#answer, showNotes(recording.listNotes()));
       return;
     }
-    const rows = entries.map(({ start, end }) => [start, end]);
-    const times = { names: ["start", "end"], rows, separator: recording.separator ?? "," };
+    const rows = entries.map(({ start, end, at }) => (at === undefined ? [start, end] : [start, end, at]));
+    const names = hasForecasts ? ["start", "end", "at"] : ["start", "end"];
+    const times = { names, rows, separator: recording.separator ?? "," };
     const answers = entries.map(({ answer }) => answer);
     const outcome = {
       answers,
@@ -254,6 +255,9 @@ class Trial {
       version: String(this.task.version),
     };
     this.#showOutcome(file, times, outcome, counted(count, "window"), () => timeline.showAll());
+    if (hasForecasts) {
+      this.#answer.prepend(timeline.showLatestForecast());
+    }
   }
 
   async #askDevice(): Promise<Ask> {

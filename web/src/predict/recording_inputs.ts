@@ -7,7 +7,8 @@ import { make } from "../page/elements";
 import { describeWindow, LogCutter, LogSettings } from "../recordings/log_cutter";
 import { readLog } from "../recordings/log_file";
 import { listWrittenColumns } from "../recordings/log_sensors";
-import { convertSeconds } from "../recordings/log_times";
+import { splitClockName } from "../recordings/log_split_clocks";
+import { convertSeconds, describeSeconds } from "../recordings/log_times";
 import { startMicrophone } from "../recordings/microphone";
 import { startMotion } from "../recordings/motion";
 import { LiveRecording } from "../recordings/recording";
@@ -57,7 +58,7 @@ export function makeLogInput(task: ServedTask, give: Give, again: () => void): H
   const settings = parseResponse(() => LogSettings(task.input, "input"));
   const { time_column: clock } = settings;
   const channels = listWrittenColumns(settings);
-  const names = clock === null ? channels : [clock, ...channels];
+  const names = [...splitClockName(settings), ...channels];
   const [choices, notation] = notationFields([{ kind: "number" }, { kind: "date" }], again);
   const rate = make("input", { type: "number", step: "any", placeholder: clock === null ? `${settings.rate}` : "" });
   choices.append(field("Rate", rate, "Rows in a second, for a log without times"));
@@ -71,17 +72,24 @@ export function makeLogInput(task: ServedTask, give: Give, again: () => void): H
     };
     return readLog(settings, table, rate.value === "" ? null : rate.valueAsNumber);
   });
-  const [seconds, hop] = [settings.length, settings.hop].map((count) => Number((count / settings.rate).toPrecision(4)));
   return card(
     "Input",
     make("div", { className: "actions" }, choose),
     ofFile.element,
-    hint(
-      `A CSV file with the columns ${listed(names)}. It gets an answer every ${hop} s, for a window of ${seconds} s.`,
-    ),
+    hint(`A CSV file with the columns ${listed(names)}. ${describeAnswers(settings)}`),
     make("details", {}, make("summary", {}, "How the file is written"), choices),
-    make("details", {}, make("summary", {}, "A phone's motion sensors"), makeMotionForm(task.task, settings, give)),
+    settings.ahead === 0 &&
+      make("details", {}, make("summary", {}, "A phone's motion sensors"), makeMotionForm(task.task, settings, give)),
   );
+}
+
+function describeAnswers({ channels, rate, length, hop, ahead }: LogSettings): string {
+  const describe = (samples: number) => describeSeconds(samples / rate);
+  if (ahead === 0) {
+    return `It gets an answer every ${describe(hop)}, for a window of ${describe(length)}.`;
+  }
+  const need = `It needs at least ${describe(length)} of rows that are ${describe(1)} apart.`;
+  return `${need} From then on, each row gets a forecast of ${channels[0]} ${describe(ahead)} ahead.`;
 }
 
 function makeMotionForm(task: string, settings: LogSettings, give: Give): HTMLElement {

@@ -26,7 +26,7 @@ export interface Entry extends Span {
   readonly answer: Answer;
 }
 
-/** Neighbouring windows with the same answer. */
+/** Neighbouring windows with the same answer, or a single forecast. */
 interface Stretch {
   readonly name: string;
   readonly entries: [Entry, ...Entry[]];
@@ -48,8 +48,8 @@ export class Timeline {
     if (version !== String(this.task.version)) {
       throw new Failure("version-replaced");
     }
-    for (const [at, { start, end, followsGap = false }] of spans.entries()) {
-      this.entries.push({ start, end, followsGap, answer: answers[at] as Answer });
+    for (const [place, { start, end, at, followsGap = false }] of spans.entries()) {
+      this.entries.push({ start, end, at, followsGap, answer: answers[place] as Answer });
     }
     const placed = outliers.map((one) => ({ ...one, first: String(spans[one.first]?.start) }));
     this.#outliers = joinOutliers([...this.#outliers, ...placed]);
@@ -57,6 +57,16 @@ export class Timeline {
     if (this.isLive) {
       this.entries.splice(0, this.entries.length - MAX_LIVE_WINDOWS);
     }
+  }
+
+  get hasForecasts(): boolean {
+    return this.entries[0]?.at !== undefined;
+  }
+
+  /** Show the forecast from the last row, which is for a time after the log. */
+  showLatestForecast(): HTMLElement {
+    const { answer, at = "" } = this.entries.at(-1) as Entry;
+    return make("p", { className: "verdict" }, `${summary(this.task, answer)} at ${formatForecastTime(at)}`);
   }
 
   /** Return the notes on windows that are far outside the training data. */
@@ -76,6 +86,9 @@ export class Timeline {
   showAll(): readonly Child[] {
     const { task, entries } = this;
     const stretches = findStretches(task, entries);
+    if (this.hasForecasts) {
+      stretches.reverse();
+    }
     const later = stretches.slice(FIRST_STRETCHES, MAX_STRETCHES);
     return [
       ...draw(task, entries),
@@ -84,7 +97,9 @@ export class Timeline {
       later.length > 0 &&
         make("details", {}, make("summary", {}, `${later.length} more`), tabulate(task, later, entries)),
       stretches.length > MAX_STRETCHES &&
-        hint(`The table has the first ${MAX_STRETCHES} of ${counted(stretches.length, "row")}.`),
+        hint(
+          `The table has the ${this.hasForecasts ? "latest" : "first"} ${MAX_STRETCHES} of ${counted(stretches.length, "row")}.`,
+        ),
       hint(
         entries.length < this.count
           ? `Only the last ${counted(entries.length, "window")} are shown and saved.`
@@ -98,7 +113,7 @@ export function findStretches(task: Task, entries: readonly Entry[]): Stretch[] 
   const stretches: Stretch[] = [];
   for (const entry of entries) {
     const [name, last] = [summary(task, entry.answer), stretches.at(-1)];
-    if (last?.name === name && !entry.followsGap) {
+    if (last?.name === name && !entry.followsGap && entry.at === undefined) {
       last.entries.push(entry);
     } else {
       stretches.push({ name, entries: [entry] });
@@ -116,9 +131,15 @@ function formatTime(time: Span["start"]): string {
   return typeof time === "string" ? time.replace("T", " ") : String(Number(time.toFixed(3)));
 }
 
+function formatForecastTime(time: Span["start"]): string {
+  return formatTime(time).replace(/( \d\d:\d\d)(?::00|(:\d\d))\.000(?!\d)/, "$1$2");
+}
+
 /** Draw the windows side by side, above the times of the first and the last. */
 function draw(task: Task, entries: readonly Entry[]): readonly Child[] {
-  const ends = [entries[0]?.start, entries.at(-1)?.end].map((time) => make("span", {}, formatTime(time ?? "")));
+  const showTime = (entry: Entry | undefined, side: "start" | "end") =>
+    make("span", {}, entry?.at === undefined ? formatTime(entry?.[side] ?? "") : formatForecastTime(entry.at));
+  const ends = [showTime(entries[0], "start"), showTime(entries.at(-1), "end")];
   const axis = make("p", { className: "hint time-axis" }, ...ends);
   return [...(task.kind === "regression" ? drawCurves(entries) : [drawBand(task, entries)]), axis];
 }
@@ -166,6 +187,10 @@ function showTotals(task: Task, stretches: readonly Stretch[], all: number): rea
 }
 
 function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Entry[]): HTMLElement {
+  if (drawn[0]?.at !== undefined) {
+    const forecasts = stretches.map(({ name, entries }) => [formatForecastTime(entries[0].at ?? ""), name]);
+    return makeTable(["At", "Forecast"], forecasts);
+  }
   const hasProbability = task.kind === "classification";
   // The axis above the table has the day and the zone.
   const [day] = /^\d{4}-\d\d-\d\d(?=T)/.exec(String(drawn[0]?.start)) ?? [];

@@ -103,8 +103,9 @@ export function chooseSummaries({ takes, shape, input }: Monitored, columns?: Co
     return (x) => summarizeRow(columns, x);
   }
   if (takes === "logs") {
-    const { channels } = record({ channels: listOf(anyText) })(input, "input");
-    return (x) => summarizeWindow(x, channels);
+    const { channels, ahead } = record({ channels: listOf(anyText), ahead: optional(number) })(input, "input");
+    // A forecast depends on no level and no unit, so it has no outliers.
+    return (x) => (ahead ? [] : summarizeWindow(x, channels));
   }
   return takes === "audio" ? summarizeSound : (x) => (takes === "pictures" ? summarizeImage : summarizeArray)(x, shape);
 }

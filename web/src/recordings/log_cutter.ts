@@ -3,6 +3,7 @@
 import { flag, number } from "../checks";
 import { anyText, listOf, mapOf, oneOf, optional, orElse, type Read, record } from "../console/readers";
 import { countInside, LOBES, type Reading, resample } from "./log_resampling";
+import { describeSeconds } from "./log_times";
 import type { Remarks, Span, Window } from "./recording";
 
 /** Positions are rounded to this part of a sample. */
@@ -10,7 +11,10 @@ const RESOLUTION = 256;
 /** The part of a sample by which a step may exceed `max_gap`, and by which a window may end after the last row. */
 const SLACK = 0.5;
 /** A log counts as resampled if its rate differs by this factor. */
-const OTHER_RATE = 1.2;
+export const OTHER_RATE = 1.2;
+
+export const GAPS = "Gaps in time, which no window spans";
+export const FASTER = "Windows that were resampled from a higher rate";
 
 export const LogSettings = record({
   channels: listOf(anyText),
@@ -26,6 +30,8 @@ export const LogSettings = record({
   sensors: orElse(listOf(anyText), []),
   sensor_column: orElse(anyText, "sensor"),
   slow_channels: orElse(mapOf(number), new Map<string, number>()),
+  ahead: orElse(number, 0),
+  has_calendar: orElse(flag, false),
 });
 export type LogSettings = Read<typeof LogSettings>;
 
@@ -66,7 +72,7 @@ export class LogCutter {
       return [];
     }
     const isGap = this.isGap(time);
-    this.remarks.count("Gaps in time, which no window spans", isGap);
+    this.remarks.count(GAPS, isGap);
     const earlier = isGap ? this.finish() : [];
     if (Number.isNaN(this.#latest)) {
       [this.#origin, this.#next] = [time, 0];
@@ -127,7 +133,7 @@ export class LogCutter {
     const [least, most] = [Math.min(...counts), Math.max(...counts)];
     const isFilled = !joinsSensors(this.settings) && least < countInside(near, length);
     remarks.count("Windows in which missing values were interpolated", isFilled);
-    remarks.count("Windows that were resampled from a higher rate", most > length * OTHER_RATE);
+    remarks.count(FASTER, most > length * OTHER_RATE);
     const isSlower = most < length / OTHER_RATE;
     remarks.count("Windows that were resampled from a lower rate, and so lack the fastest changes", isSlower);
     const samples = known
@@ -146,6 +152,5 @@ export class LogCutter {
 
 /** Say what a window needs, for the message about a log that has none. */
 export function describeWindow({ length, rate, max_gap }: LogSettings): string {
-  const [seconds, step] = [Number((length / rate).toPrecision(6)), Number((max_gap / rate).toPrecision(3))];
-  return `${seconds} s in which no readings are more than ${step} s apart`;
+  return `${describeSeconds(length / rate)} in which no readings are more than ${describeSeconds(max_gap / rate)} apart`;
 }

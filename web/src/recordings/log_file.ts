@@ -5,9 +5,12 @@ import { proofs } from "../tables/cells";
 import { listUnused, type Table } from "../tables/table";
 import { listed, plain } from "../tables/text";
 import { Cells } from "../tables/values";
+import { ForecastCutter } from "./forecast_cutter";
+import { isDated, readWeekHours, sortDatedRows } from "./log_calendar";
 import { describeWindow, LogCutter, type LogSettings, type Row } from "./log_cutter";
 import { interleaveSensors, sortRows, splitAtRestarts } from "./log_ordering";
 import { type SpreadTable, spreadRows } from "./log_sensors";
+import { joinClock, listClockColumns } from "./log_split_clocks";
 import { CLOCK_NAME, type Clock, chooseUnit, convertSeconds, findNamedUnit, readDates } from "./log_times";
 import { type Part, type Recording, Remarks, type Window } from "./recording";
 
@@ -17,33 +20,64 @@ const PART_NUMBERS = 200_000;
 const MAX_VALUE = 1e18;
 /** No counter of 64 bits reaches it. */
 const MAX_TIME = 1e20;
+/** A forecast's log has several series if more than this share of its readings differ from another at the same time. */
+const MAX_SIMULTANEOUS = 0.2;
 
 /** `rate` is that of a log without times. Throws `Failure`. */
 export function readLog(settings: LogSettings, written: Table, rate: number | null): Recording {
   const remarks = new Remarks();
-  const { table, owners } = spreadRows(written, settings, remarks);
+  const { table, owners } = spreadRows(joinClock(written, settings), settings, remarks);
   const columns = settings.channels.map((channel) => readChannel(table, channel, settings, MAX_VALUE));
   const name = findClock(table, settings, rate);
   const clock = readClock({ table, owners }, name, settings, rate ?? settings.rate);
+  if (settings.has_calendar) {
+    columns.push(readWeekHours(clock));
+  }
   const timed = clock.times
     .map((time, at) => ({ time, owner: owners?.[at], values: columns.map((column) => column[at] as number) }))
     .filter(({ time }) => !Number.isNaN(time));
   remarks.count("Skipped rows without a time", table.rows.length - timed.length);
   const bySensor = owners && settings.sensors.map((_, at) => timed.filter(({ owner }) => owner === at));
-  const sorted = bySensor === null ? sortRows(timed, remarks) : interleaveSensors(bySensor);
+  const sorted = bySensor === null ? sortRows(timed) : interleaveSensors(bySensor);
   const fastest = bySensor?.reduce((most, own) => (own.length > most.length ? own : most));
   const unit = clock.unit ?? chooseUnit(fastest ?? sorted, settings);
-  const rows = sorted.map(({ time, values }) => ({ time: time * unit, values }));
-  const cutter = new LogCutter(settings, remarks, (seconds) => clock.format(seconds, unit));
-  const unused = listUnused(table, [...settings.channels, ...(name === null ? [] : [name])]);
-  return {
-    parts: cutRows(settings, cutter, splitAtRestarts(rows, settings, remarks), remarks),
-    listNotes: () => [...remarks.list(), ...unused],
-    separator: table.separator,
-  };
+  const inSeconds = sorted.map(({ time, values }) => ({ time: time * unit, values }));
+  const isForecast = settings.ahead > 0;
+  const rows = isForecast ? orderSeries(inSeconds, clock, settings) : inSeconds;
+  if (bySensor === null && rows.some(({ values }, at) => values !== timed[at]?.values)) {
+    remarks.count("Rows that were sorted by their time", rows.length);
+  }
+  const format = (seconds: number) => clock.format(seconds, unit);
+  const parts = isForecast
+    ? cutRows(settings, new ForecastCutter(settings, remarks, format), [rows], remarks)
+    : cutRows(settings, new LogCutter(settings, remarks, format), splitAtRestarts(rows, settings, remarks), remarks);
+  const clocks = name === null ? [] : [name, ...listClockColumns(written, settings)];
+  const unused = listUnused(table, [...settings.channels, ...clocks]);
+  return { parts, listNotes: () => [...remarks.list(), ...unused], separator: table.separator };
 }
 
-function* cutRows(settings: LogSettings, cutter: LogCutter, runs: readonly Row[][], remarks: Remarks): Generator<Part> {
+/** Return the rows of a forecast in order. Throws `Failure` if many have the same time and different readings. */
+function orderSeries(rows: Row[], clock: Clock, { rate, channels }: LogSettings): Row[] {
+  const ordered = isDated(clock) ? sortDatedRows(rows, 1 / rate) : rows;
+  const known = ordered.filter(({ values }) => !Number.isNaN(values[0]));
+  const clashes = known.filter(({ time, values }, at) => {
+    const previous = known[at - 1];
+    return time === previous?.time && values[0] !== previous.values[0];
+  });
+  if (clashes.length > MAX_SIMULTANEOUS * known.length) {
+    throw inputFailure(
+      `the log has several values of ${channels[0]} for the same time: expected one series in a file, with exact times`,
+    );
+  }
+  return ordered;
+}
+
+function* cutRows(
+  settings: LogSettings,
+  cutter: LogCutter | ForecastCutter,
+  runs: readonly Row[][],
+  remarks: Remarks,
+): Generator<Part> {
   const total = runs.reduce((sum, { length }) => sum + length, 0);
   let [windows, read, hasParts] = [[] as Window[], 0, false];
   for (const rows of runs) {
@@ -73,6 +107,9 @@ function findClock({ names }: Table, settings: LogSettings, rate: number | null)
   const named = names.filter((one) => CLOCK_NAME.test(plain(one)) && !channels.map(plain).includes(plain(one)));
   const [only = null] = named.length === 1 ? named : [];
   const name = names.map(plain).includes(plain(usual)) ? usual : only;
+  if (name === null && settings.has_calendar) {
+    throw inputFailure(`there is no column ${usual}: expected one with the dates; found ${listed(names)}`);
+  }
   if (name === null && rate === null) {
     throw inputFailure(`there is no column ${usual}: expected one with the times, or a rate; found ${listed(names)}`);
   }

@@ -2,9 +2,11 @@
 
 import { joinsSensors, type LogSettings, type Row } from "./log_cutter";
 import { fillSlowChannels, mergeSimultaneous } from "./log_sensors";
-import { Remarks } from "./recording";
+import type { Remarks } from "./recording";
 
-const [MAX_DELAY, MAX_COPIES, UNUSUAL, MAX_TICK, UNSORTED] = [10.5, 3, 1.5, 1.5, 0.1];
+export const MAX_DELAY = 10.5;
+const [MAX_COPIES, UNUSUAL, MAX_TICK, UNSORTED] = [3, 1.5, 1.5, 0.1];
+export const RESTARTS = "Jumps of the clock backwards, which no window spans";
 const COARSE = "Rows whose times are rounded so much that gaps may not show (save the log with fractions of seconds)";
 
 /** Rows that share a time, and the step to the next time. */
@@ -17,14 +19,13 @@ const NO_GROUP: Group = { size: 1, step: Number.POSITIVE_INFINITY };
 const compareTimes = (one: Row, other: Row) => one.time - other.time;
 
 /** Sort a log that begins with its newest row, or has no order. */
-export function sortRows(rows: Row[], remarks: Remarks): Row[] {
+export function sortRows(rows: readonly Row[]): readonly Row[] {
   const steps = rows.map((row, at) => compareTimes(row, rows[at - 1] ?? row)).filter((step) => step !== 0);
   const back = steps.filter((step) => step < 0).length;
   if (back <= UNSORTED * steps.length) {
     return rows;
   }
-  remarks.count("Rows that were sorted by their time", rows.length);
-  return back >= (1 - UNSORTED) * steps.length ? rows.reverse() : rows.sort(compareTimes);
+  return back >= (1 - UNSORTED) * steps.length ? [...rows].reverse() : [...rows].sort(compareTimes);
 }
 
 /** Return the rows between the restarts of the clock, each in order. Times are in seconds. */
@@ -33,7 +34,7 @@ export function splitAtRestarts(rows: readonly Row[], settings: LogSettings, rem
   let newest = Number.NEGATIVE_INFINITY;
   for (const row of rows) {
     if (row.time < newest - MAX_DELAY * (1 / settings.rate)) {
-      remarks.count("Jumps of the clock backwards, which no window spans");
+      remarks.count(RESTARTS);
       parts.push([]);
       newest = row.time;
     }
@@ -53,7 +54,7 @@ export function splitAtRestarts(rows: readonly Row[], settings: LogSettings, rem
 /** Return the rows of all sensors by their times. Those after a sensor's nth restart of the clock stay together. */
 export function interleaveSensors(bySensor: readonly Row[][]): Row[] {
   const numbered = bySensor.flatMap((own) => {
-    const rows = sortRows(own, new Remarks());
+    const rows = sortRows(own);
     const steps = rows.map((row, at) => compareTimes(row, rows[at - 1] ?? row));
     const rises = steps.filter((step) => step > 0).sort((one, other) => one - other);
     const usual = ((rises[rises.length >> 1] ?? 0) + (rises[(rises.length - 1) >> 1] ?? 0)) / 2;

@@ -1,5 +1,6 @@
 /** Reads the clock of a log, and writes times as the log has them, like `edgetrain/inputs/logs/{times,units}.py`. */
 
+import { formatDuration } from "../console/numbers";
 import { inputFailure } from "../failures";
 import { findReadings, isGap } from "../tables/cells";
 import { parseMoment, START } from "../tables/dates";
@@ -34,6 +35,13 @@ export interface Clock {
   /** In seconds; undefined if only the steps can show it. */
   readonly unit: number | undefined;
   readonly format: (seconds: number, unit: number) => number | string;
+  /** Of dates: return the seconds since the year 2000 on the clock that each row shows, whatever its zone. */
+  readonly readLocalDates?: () => readonly number[];
+}
+
+/** Return a text such as "2.56 s" or "7 days". */
+export function describeSeconds(seconds: number): string {
+  return seconds > SECONDS.min ? formatDuration(Math.round(seconds)) : `${Number(seconds.toPrecision(4))} s`;
 }
 
 /** Return seconds in another unit, to the microsecond. */
@@ -78,12 +86,16 @@ export function readDates(table: Table, name: string, { missing, day_first }: Lo
   const { offset, hasDay } = moment;
   const zone = offset === null ? null : (offset < 0 ? "-" : "+") + formatDate(Math.abs(offset)).slice(11, 16);
   const column = new Cells({ ...table, names: [name], rows: written.map((cell) => [addHour(cell)]) }, name, missing);
-  const seconds = column.seconds({ dayFirst: day_first, zone, parts: hasDay ? ["year"] : [] });
+  const readInZone = (wanted: string | null) => {
+    const seconds = column.seconds({ dayFirst: day_first, zone: wanted, parts: hasDay ? ["year"] : [] });
+    return column.cells.map((cell) => seconds.get(cell) as number);
+  };
   const unwritten = MINUTES.test(first) ? "2000-01-01T00:" : "2000-01-01T";
   return {
-    times: column.cells.map((cell) => seconds.get(cell) as number),
+    times: readInZone(zone),
     unit: 1,
     format: (time) => formatDate(time).slice(hasDay ? 0 : unwritten.length) + (zone ?? ""),
+    ...(hasDay && { readLocalDates: () => readInZone(null) }),
   };
 }
 

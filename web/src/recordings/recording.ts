@@ -6,6 +6,8 @@ import type { Failure } from "../failures";
 export interface Span {
   readonly start: number | string;
   readonly end: number | string;
+  /** The time that a forecast is for. */
+  readonly at?: number | string | undefined;
   /** Whether a gap separates it from the window before it. */
   readonly followsGap?: boolean;
 }

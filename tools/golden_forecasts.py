@@ -1,0 +1,76 @@
+"""The logs of meters, from which the web app has to cut the same windows for forecasts as Python does."""
+
+from collections.abc import Callable, Iterable, Iterator
+from datetime import UTC, datetime, timedelta, timezone
+
+import numpy as np
+
+from edgetrain.inputs import Windows
+
+STEP = timedelta(minutes=15)
+METER = Windows(channels=("ax", "gz"), rate=1 / STEP.seconds, length=8, hop=3, max_gap=3, ahead=2, has_calendar=True)
+#: A week ends after twelve steps.
+FIRST = datetime(2026, 10, 25, 21, tzinfo=UTC)
+EVEN = range(14)
+
+
+def write_forecast_logs() -> Iterator[tuple[Windows, str, str]]:
+    """Yield the settings, the name and the text of each log."""
+    for name, text in _write_dated_logs():
+        yield METER, f"a forecast with {name}", text
+    for clock, form in (
+        ("Date+Time", "%d.%m.%Y,%H.%M.%S"),
+        ("Day+Clock", "%Y-%m-%d 00:00:00,%H:%M"),
+        ("year+month+day+hour+minute", "%Y,%m,%d,%H,%M"),
+        ("date+hour", "%Y-%m-%d,%H"),
+    ):
+        settings = METER.model_copy(update={"time_column": clock, "rate": 1 / 3600})
+        text = _write_log(range(0, 40, 4), _make_speller(form), clock.replace("+", ","))
+        yield settings, f"a forecast with the clock {clock}", text
+    counted = METER.model_copy(update={"has_calendar": False})
+    yield counted, "a forecast with a restart", _write_log([*EVEN, *EVEN], lambda step: 900 * step)
+    yield counted, "a forecast with a late row", _write_log([*range(9), 10, 9, 11, 12], lambda step: 900_000 * step)
+    yield counted.model_copy(update={"time_column": None}), "a forecast without times", _write_log(EVEN, str, "other")
+
+
+def _write_dated_logs() -> Iterator[tuple[str, str]]:
+    def spell_in_zone(step: float) -> datetime:
+        return (FIRST + step * STEP).astimezone(timezone(timedelta(hours=2 if step < 9 else 1)))
+
+    def empty_cells(column: int, rows: Iterable[int]) -> str:
+        cells = [line.split(",") for line in _write_log(EVEN).splitlines()]
+        for row in rows:
+            cells[row][column] = ""
+        return "\n".join(map(",".join, cells))
+
+    yield "even rows", _write_log(EVEN)
+    yield "jitter", _write_log(np.arange(16) + np.random.default_rng(0).uniform(-0.4, 0.4, 16))
+    yield "a higher rate", _write_log(np.arange(26) / 3)
+    yield "a lower rate", _write_log(range(0, 16, 2))
+    yield "a short and a long gap", _write_log([*range(4), *range(6, 10), *range(13, 22)])
+    yield "the newest row first", _write_log(EVEN[::-1])
+    yield "the newest block first", _write_log([*range(7, 14), *range(7)])
+    yield "the end of summer time", _write_log([*range(12), *range(8, 22)])
+    yield "a late row in the repeated hour", _write_log([*range(9), 10, 11, *range(8, 22)])
+    yield "a change of the zone", _write_log(EVEN, spell_in_zone)
+    yield "dates before 1970", _write_log(EVEN).replace("2026", "1966")
+    yield "Unix times", _write_log([*range(7, 14), *range(7)], lambda step: 1000 * (FIRST + step * STEP).timestamp())
+    yield "a missing time", empty_cells(0, [9])
+    yield "a silent channel", empty_cells(1, range(2, 12))
+    yield "missing readings", empty_cells(2, [1, 10])
+    yield "two series", _write_log([*EVEN, *EVEN])
+    yield "numbers for dates", _write_log(EVEN, lambda step: 900 * step)
+    yield "times of day", _write_log(EVEN, _make_speller("%H:%M"))
+    yield "a given rate for dates", _write_log(EVEN, header="other")
+    yield "too few rows", _write_log(range(7))
+
+
+def _make_speller(form: str) -> Callable[[float], str]:
+    return lambda step: (FIRST + step * STEP).strftime(form)
+
+
+def _write_log(steps: Iterable[float], spell: Callable[[float], object] | None = None, header: str = "time") -> str:
+    """Return a log with other values in each row. `spell` writes the time of a step."""
+    spell = spell or _make_speller("%Y-%m-%d %H:%M:%S")
+    rows = (f"{spell(step)},{np.sin(row):.2f},{2 * np.cos(3 * row):.2f}" for row, step in enumerate(steps))
+    return "\n".join([f"{header},gz,ax", *rows])

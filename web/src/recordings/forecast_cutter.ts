@@ -1,0 +1,173 @@
+/** Cuts the window that ends at each reading of a series, like `edgetrain/inputs/logs/forecast_cutter.py`. */
+
+import { HOUR } from "./log_calendar";
+import { FASTER, GAPS, joinsSensors, type LogSettings, OTHER_RATE, type Row } from "./log_cutter";
+import { MAX_DELAY, RESTARTS } from "./log_ordering";
+import type { Remarks, Span, Window } from "./recording";
+
+/** A reading stands for a time if it is less than this part of a step away. */
+const NEAR = 0.49;
+
+/** The readings of one channel. The first is a zero from infinitely long ago. */
+class History {
+  readonly #times = [Number.NEGATIVE_INFINITY];
+  readonly #values = [0];
+
+  constructor(private readonly step: number) {}
+
+  get newest(): number {
+    return this.getTime(this.#times.length - 1);
+  }
+
+  getTime(place: number): number {
+    return this.#times[place] as number;
+  }
+
+  getValue(place: number): number {
+    return this.#values[place] as number;
+  }
+
+  /** Add a reading, unless it is missing or no later than an earlier one. */
+  add(time: number, value: number): void {
+    if (time > this.newest && !Number.isNaN(value)) {
+      this.#times.push(time);
+      this.#values.push(value);
+    }
+  }
+
+  /** Return the position of the last reading that is not after a time. */
+  findLast(time: number): number {
+    let low = 0;
+    let high = this.#times.length;
+    while (high - low > 1) {
+      const middle = (low + high) >> 1;
+      if (this.getTime(middle) <= time) {
+        low = middle;
+      } else {
+        high = middle;
+      }
+    }
+    return low;
+  }
+
+  /** Return the position of the first reading that is not before a time. */
+  findFirst(time: number): number {
+    const last = this.findLast(time);
+    return this.getTime(last) === time ? last : last + 1;
+  }
+
+  /** Return the position of the reading for each time: one that is `NEAR`, or else the one before. None is after the last time. */
+  findReadings(wanted: readonly number[]): number[] {
+    const last = this.findLast(wanted.at(-1) as number);
+    return wanted.map((time) => {
+      const before = this.findLast(time);
+      const after = Math.min(before + 1, last);
+      const isNearer = this.getTime(after) - time < Math.min(time - this.getTime(before), NEAR * this.step);
+      return isNearer ? after : before;
+    });
+  }
+}
+
+/** Keeps all readings, so it is for files. A window's start and end are the times of its first and its last sample. */
+export class ForecastCutter {
+  readonly #step: number;
+  #histories: History[] = [];
+  #previous = Number.NaN;
+
+  constructor(
+    private readonly settings: LogSettings,
+    private readonly remarks: Remarks,
+    private readonly formatTime: (seconds: number) => Span["start"],
+  ) {
+    this.#step = 1 / settings.rate;
+    this.#beginAnew();
+  }
+
+  /** Add a row whose time is in seconds, and return the window that ends at it, if there is one. */
+  feed({ time, values }: Row): Window[] {
+    const { rate, has_calendar } = this.settings;
+    const longestDelay = Math.max(MAX_DELAY / rate, has_calendar ? HOUR : 0);
+    if (time - this.#previous < -longestDelay) {
+      this.remarks.count(RESTARTS);
+      this.#beginAnew();
+    }
+    this.#previous = time;
+    const isNew = this.#countRow(time, values[0] as number);
+    for (const [channel, history] of this.#histories.entries()) {
+      history.add(time, values[channel] as number);
+    }
+    return isNew ? this.#cut(time) : [];
+  }
+
+  /** Return no window, because none waits for further rows. These begin anew. */
+  finish(): Window[] {
+    this.#beginAnew();
+    return [];
+  }
+
+  get #series(): History {
+    return this.#histories[0] as History;
+  }
+
+  #beginAnew(): void {
+    const length = this.settings.channels.length + Number(this.settings.has_calendar);
+    this.#histories = Array.from({ length }, () => new History(this.#step));
+    this.#previous = Number.NaN;
+  }
+
+  /** Count a row that is skipped or follows a long gap, and return whether it has a new reading. */
+  #countRow(time: number, reading: number): boolean {
+    const { settings, remarks } = this;
+    if (Number.isNaN(reading)) {
+      remarks.count(`Rows without a value of ${settings.channels[0]}, which give no forecast`, !joinsSensors(settings));
+      return false;
+    }
+    const steps = (time - this.#series.newest) / this.#step;
+    remarks.count("Skipped rows that are no later than an earlier one, as when summer time ends", steps <= 0);
+    remarks.count(GAPS, Number.isFinite(steps) && steps >= settings.max_gap + NEAR);
+    return steps > 0;
+  }
+
+  #cut(end: number): Window[] {
+    const { length, max_gap, ahead, rate } = this.settings;
+    const wanted = Array.from({ length }, (_, at) => end + (at + 1 - length) * this.#step);
+    const places = this.#series.findReadings(wanted);
+    const ages = wanted.map((time, at) => (time - this.#series.getTime(places[at] as number)) / this.#step);
+    if (ages.some((age) => age >= max_gap - 1 + NEAR)) {
+      return [];
+    }
+    this.#countWindow(places, ages);
+
+    const width = this.#histories.length;
+    const x = new Float32Array(length * width);
+    for (const [channel, history] of this.#histories.entries()) {
+      const own = channel === 0 ? places : this.#findFurtherReadings(channel, wanted);
+      for (const [sample, place] of own.entries()) {
+        x[sample * width + channel] = history.getValue(place);
+      }
+    }
+    const start = this.formatTime(wanted[0] as number);
+    return [{ x, start, end: this.formatTime(end), at: this.formatTime(end + ahead / rate) }];
+  }
+
+  /** Return the positions of a further channel's samples. Those before its first reading in a window repeat that reading. */
+  #findFurtherReadings(channel: number, wanted: readonly number[]): number[] {
+    const history = this.#histories[channel] as History;
+    const first = history.findFirst((wanted[0] as number) - NEAR * this.#step);
+    if (first <= history.findLast(wanted.at(-1) as number)) {
+      return history.findReadings(wanted).map((place) => Math.max(place, first));
+    }
+    const name = this.settings.channels[channel];
+    this.remarks.count(`Windows without any reading of ${name}, which then counts as steady`, name !== undefined);
+    return wanted.map(() => 0);
+  }
+
+  /** Count a window with too few or too many readings, from the positions and ages of those that it uses. */
+  #countWindow(places: readonly number[], ages: readonly number[]): void {
+    const { length } = this.settings;
+    const held = ages.filter((age) => age >= NEAR).length;
+    this.remarks.count("Windows in which a missing reading was replaced by the one before it", held > 0);
+    this.remarks.count("Windows that lack half of their readings or more", held >= Math.floor(length / 2));
+    this.remarks.count(FASTER, (places.at(-1) as number) - (places[0] as number) > length * OTHER_RATE);
+  }
+}
