@@ -114,6 +114,21 @@ KINDS = {
 }
 
 
+def write_meters(folder):
+    """Write two hourly logs in which hour `n` of a meter has the reading `10 n`. One has the newest row first."""
+    for name, hours in {"north": range(20), "south": range(47, 27, -1)}.items():
+        rows = [f"2025-03-0{1 + n // 24} {n % 24}:00,{10 * n}" for n in hours]
+        box_sets.write_files(folder, {f"{name}.csv": "\n".join(["time,a", *rows])})
+
+
+HOURLY = Windows(channels=("a",), rate=1 / 3600, length=8, hop=1, ahead=1, has_calendar=True)
+METERS = Kind(
+    "csv",
+    declare(HOURLY).changed(kind="regression", labels=("a",), y=(TensorSpec(name="y", shape=(1,)),)),
+    write_meters,
+)
+
+
 def make_sound(path, n):
     path.parent.mkdir(parents=True, exist_ok=True)
     soundfile.write(path, np.full(8000, 10 * n, np.int16), 16_000)

@@ -42,6 +42,8 @@ class Candidate:
     by_client: ClientResults | None = None
     #: The task's classes, if a person has allowed changes of interface. Then no other class is missed.
     accepted_classes: Collection[str] | None = None
+    #: The error of a forecast follows the season and the clients' levels, so its verdict takes the place of earlier results.
+    is_forecast: bool = False
 
 
 def decide_release(new: Candidate, terms: ReleaseTerms) -> Decision:
@@ -49,12 +51,14 @@ def decide_release(new: Candidate, terms: ReleaseTerms) -> Decision:
     expected = {f"version {terms.live_version}": terms.live, "earlier versions": terms.earlier}
     yardsticks = {whose: one for whose, one in expected.items() if one is not None}
     doubts = []
-    for explain in (_explain_lower_result, _explain_lacking_data):
+    checks = [_explain_lacking_data] if new.is_forecast else [_explain_lower_result, _explain_lacking_data]
+    for explain in checks:
         reasons = (explain(new.own, one, whose) for whose, one in yardsticks.items())
         doubts += [*filter(None, reasons)][:1]
     if lost := _list_lost_classes(new, yardsticks.values()):
         doubts.append(f"it has lost the {'classes' if lost[1:] else 'class'} {listed(lost)}")
-    if terms.live_version is None and new.compared.is_good_enough and new.verdict is not None and new.verdict.is_poor:
+    needs_verdict = terms.live_version is None or new.is_forecast
+    if needs_verdict and new.compared.is_good_enough and new.verdict is not None and new.verdict.is_poor:
         doubts.append("its verdict is that it is a poor model")
     if not doubts and new.compared.is_good_enough:
         return new.compared

@@ -13,6 +13,7 @@ from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
+from edgetrain.inputs.declarations import is_forecast
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.detection.scoring import average_precision
@@ -52,12 +53,15 @@ def _signal_result(stores: RoundStores, devices: DeviceStore, run: RunRecord, re
     metric, manifest = main_metric(reported.metrics), _read_manifest(stores, run)
     if metric not in reported.metrics:
         return
-    evaluation = describe_run_evaluation(run, read_spec(stores, run.task, run.program_id), reported)
+    spec = read_spec(stores, run.task, run.program_id)
+    evaluation = describe_run_evaluation(run, spec, reported)
     points, facts = devices.monitoring.list_evaluations(run.task, manifest.version), metric_of(metric)
     if all(one.run_id != run.run_id for one in points):
         earlier = (one.value for one in points if (one.metric, one.tested_by) == (metric, evaluation.tested_by))
         published = read_published_result(manifest, is_imported=evaluation.tested_by == "cloud")
         expected = (manifest.metrics | published.metrics).get(metric, next(earlier, None))
+        if is_forecast(spec):  # its error follows the season and the clients' levels
+            expected = None
         is_alarming, summary = judge_worsening(
             evaluation, metric, expected, manifest.lineage.get(METRICS_DEVIATION) or 0
         )

@@ -26,6 +26,7 @@ from tests.helpers.data_kinds import (
     IMAGES,
     KINDS,
     LAYOUTS,
+    METERS,
     ROWS,
     TABLE,
     arrays,
@@ -76,7 +77,7 @@ def by_predict(kind, folder, monkeypatch):
         return ()
 
     use_matrices(monkeypatch)
-    monkeypatch.setattr(MatrixModel, "run", lambda _, example, __: np.zeros(2 + len(see(example))))
+    monkeypatch.setattr(MatrixModel, "run", lambda _, example, __: np.zeros(len(kind.task.labels) + len(see(example))))
     monkeypatch.setattr(Detector, "detect", lambda _, example, **__: see(example))
     files = {
         "task.json": spec_of(kind.task).model_dump_json().encode(),
@@ -101,6 +102,16 @@ def test_every_entrance_reads_the_same_examples(tmp_path, monkeypatch, name, ent
 def test_every_entrance_finds_the_labels_and_the_sensors(tmp_path, monkeypatch, name, read):
     LAYOUTS[name].write(box_sets.write_files(tmp_path, {"README.txt": "Collected in spring."}))
     assert read(LAYOUTS[name], tmp_path, monkeypatch) == EXPECTED
+
+
+@pytest.mark.parametrize("read", [*ENTRANCES.values(), by_evaluate])
+def test_every_entrance_cuts_the_same_forecasts(tmp_path, monkeypatch, read):
+    METERS.write(box_sets.write_files(tmp_path, STRAYS))
+    found = read(METERS, tmp_path, monkeypatch)
+    if read is by_predict:  # a log's last window has no label yet
+        assert [first for first, _ in found] == [10 * n for n in (*range(13), *range(28, 41))]
+    else:
+        assert found == [(10 * n, 10 * (n + 8)) for n in (*range(12), *range(28, 40))]
 
 
 @pytest.mark.parametrize("entrance", ["import", "simulate", "site", "device"])

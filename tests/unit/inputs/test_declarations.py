@@ -45,6 +45,13 @@ def test_only_new_kinds_leave_out_earlier_clients():
     assert not any(map(find_reason_to_decline, features))
 
 
+@pytest.mark.parametrize(("change", "name"), [({"ahead": 1}, "forecasts"), ({"label_at": "end"}, "label_at_end")])
+def test_later_settings_of_logs_are_features(change, name):
+    features = list_program_features(declare(LOG.model_copy(update=change)))
+    assert {*features} == {"input_logs", name}
+    assert find_reason_to_decline(features) is None
+
+
 def test_data_stay_valid_if_a_task_declares_a_kind_without_settings():
     stored = derive_encoding(edited().changed(preprocessing={INPUT_KIND: Arrays().to_json()})).model_dump()
     assert stored == derive_encoding(edited()).model_dump()

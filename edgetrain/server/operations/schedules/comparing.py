@@ -11,6 +11,7 @@ from edgetrain.contracts import Manifest, ReportedRound, RunInput, TaskSpec
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import BASELINES, main_metric
 from edgetrain.contracts.schedules import Attempt, TaskSchedule
+from edgetrain.inputs.declarations import is_forecast
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion
 from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -34,6 +35,8 @@ from edgetrain.storage.base import find_record, read_record
 MIN_COMPARED_EXAMPLES: Final = 20
 #: A smaller difference, in standard deviations of its noise, decides nothing.
 MIN_NOISY_DIFFERENCE: Final = 2
+#: The share by which a forecast's test examples may grow between two measurements, because meters keep writing.
+MAX_FORECAST_GROWTH: Final = 0.01
 
 
 def follow_evaluation(stores: Stores, attempt: Attempt) -> Attempt:
@@ -97,7 +100,10 @@ def _measure_both(
     new, live = results[0], results[-1]
     if {*new.sites, *new.devices} != {*live.sites, *live.devices}:
         return f"different {attempt.place} have measured the two versions"
-    if new.examples != live.examples and new.deviation is None:  # noise changes the count
+    growth = live.examples - new.examples
+    if 0 < growth <= MAX_FORECAST_GROWTH * new.examples and _is_forecaster(stores, attempt.task, version):
+        return results
+    if growth and new.deviation is None:  # noise changes the count
         return f"the two versions were measured on different examples, {new.examples:,} and {live.examples:,}"
     return results
 
@@ -161,7 +167,13 @@ def _conclude(
     if schedule.input.get("accept_interface_change"):
         key = keys.model_file(new.task, new.version, keys.SPEC_FILE)
         accepted_classes = read_record(stores.models, key, TaskSpec).labels
-    candidate = Candidate(own, compared, verdict_on(new), accepted_classes=accepted_classes)
+    candidate = Candidate(
+        own,
+        compared,
+        verdict_on(new),
+        accepted_classes=accepted_classes,
+        is_forecast=_is_forecaster(stores, new.task, new.version),
+    )
     if results:
         candidate = replace(
             candidate,
@@ -193,6 +205,11 @@ def _describe_clients(run: RunInput, clients: int) -> str:
     noun = "client" if run.functions else "site" if run.sites else "device"
     wanted = run.functions + (len(run.sites) or run.device_goal or run.devices)
     return f"it was trained by {clients:,} of {counted(max(wanted, clients), noun)}"
+
+
+def _is_forecaster(stores: Stores, task: str, version: int) -> bool:
+    spec = find_record(stores.models, keys.model_file(task, version, keys.SPEC_FILE), TaskSpec)
+    return spec is not None and is_forecast(spec)
 
 
 def _read_result(stores: Stores, run_id: str) -> ReportedRound:

@@ -66,6 +66,12 @@ def test_a_poor_first_version_needs_a_person(is_poor):
     assert decide_release(new, ReleaseTerms()).needs_person == is_poor
 
 
+@pytest.mark.parametrize("is_poor", [False, True])
+def test_a_forecast_is_held_for_its_verdict_and_not_for_the_larger_errors_of_winter(is_poor):
+    new = Candidate(make({"rmse": 30}), WON, Verdict(is_poor=is_poor, summary=""), is_forecast=True)
+    assert decide_release(new, ReleaseTerms(live_version=1, live=make())).needs_person == is_poor
+
+
 @pytest.mark.parametrize(
     ("name", "values"),
     [
