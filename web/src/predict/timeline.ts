@@ -66,7 +66,13 @@ export class Timeline {
   /** Show the forecast from the last row, which is for a time after the log. */
   showLatestForecast(): HTMLElement {
     const { answer, at = "" } = this.entries.at(-1) as Entry;
-    return make("p", { className: "verdict" }, `${summary(this.task, answer)} at ${formatForecastTime(at)}`);
+    return make(
+      "p",
+      { className: "verdict" },
+      summary(this.task, answer),
+      make("br", {}),
+      `at ${formatForecastTime(at)}`,
+    );
   }
 
   /** Return the notes on windows that are far outside the training data. */
@@ -131,6 +137,7 @@ function formatTime(time: Span["start"]): string {
   return typeof time === "string" ? time.replace("T", " ") : String(Number(time.toFixed(3)));
 }
 
+/** Return a time without a fraction or seconds that are zero. */
 function formatForecastTime(time: Span["start"]): string {
   return formatTime(time).replace(/( \d\d:\d\d)(?::00|(:\d\d))\.000(?!\d)/, "$1$2");
 }
