@@ -57,11 +57,13 @@ def test_meters_train_on_the_logs_that_they_forecast(api, tmp_path, monkeypatch)
         operator.schedules.set(TASK, every="7d", monthly_dollars=1, stages=[100], devices=2, secure_aggregation=True)
         stack.callback(operator.schedules.remove, TASK)
         attempt = operator.schedules.run(TASK)
-        assert (attempt.outcome, attempt.version) == ("promoted", 2), attempt.why
+        assert (attempt.outcome, attempt.version) == ("in_stages", 2), attempt.why
         before, after = (operator.models.show(TASK, version).metrics["mean_absolute_error"] for version in (1, 2))
         assert after > 2 * before, "the larger errors of a higher level hold no version back"
         assert TASK not in {one.task for one in operator.devices.list().attention}
         answers = answer_new_rows(home)
+        operator.models.rollout(TASK, 2)  # ends the stage, which would take a day
+    operator.models.promote(TASK, version=2)
 
     log = home.images / "log.csv"
     found = operator.models.predict(TASK, log, version=2)
