@@ -12,7 +12,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.decoding import encoding_of
-from edgetrain.common.text.durations import SECONDS, describe_duration
+from edgetrain.common.text.durations import SECONDS
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.examples import ExampleBatch, InputOrigin
 from edgetrain.inputs.following import Follower
@@ -155,9 +155,9 @@ def _list_losses(settings: Windows) -> set[str]:
 
 def _explain_wait(where: str, settings: Windows) -> str:
     """Say why the first rows of a log get no forecast."""
-    window = describe_duration(settings.length / settings.rate)
+    window = settings.describe_samples(settings.length)
     return (
-        f"{where}: the first forecast needs a whole window of {window} ({settings.length:,} rows), and then each row gets one. "
+        f"{where}: the first forecast needs a whole window of {window}, and then each row gets one. "
         "A log that begins with earlier readings is answered at once"
     )
 

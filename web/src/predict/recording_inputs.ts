@@ -4,6 +4,7 @@ import { parseResponse } from "../api";
 import { card, field, hint } from "../console/parts";
 import { failureOf, inputFailure } from "../failures";
 import { make } from "../page/elements";
+import { counted } from "../page/words";
 import { describeWindow, LogCutter, LogSettings } from "../recordings/log_cutter";
 import { readLog } from "../recordings/log_file";
 import { listWrittenColumns } from "../recordings/log_sensors";
@@ -83,12 +84,13 @@ export function makeLogInput(task: ServedTask, give: Give, again: () => void): H
   );
 }
 
-function describeAnswers({ channels, rate, length, hop, ahead }: LogSettings): string {
-  const describe = (samples: number) => describeSeconds(samples / rate);
+function describeAnswers({ channels, rate, length, hop, ahead, time_column }: LogSettings): string {
+  const countsRows = time_column === null && rate === 1;
+  const describe = (samples: number) => (countsRows ? counted(samples, "row") : describeSeconds(samples / rate));
   if (ahead === 0) {
     return `It gets an answer every ${describe(hop)}, for a window of ${describe(length)}.`;
   }
-  const need = `It needs at least ${describe(length)} of rows that are ${describe(1)} apart.`;
+  const need = `It needs at least ${describe(length)}, in steps of ${describe(1)}.`;
   return `${need} From then on, each row gets a forecast of ${channels[0]} ${describe(ahead)} ahead.`;
 }
 

@@ -11,9 +11,9 @@ from edgetrain import keys
 from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.schedules import Appointment
-from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import TransientError
 from edgetrain.server.operations.run_schedules import run_schedules
+from edgetrain.server.operations.schedules import comparing
 from edgetrain.server.operations.schedules.planning import choose_base
 from edgetrain.server.operations.schedules.services import CentralServices
 from edgetrain.server.state.central.jobs import JobUsage
@@ -23,7 +23,6 @@ from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import write_record
 from tests.helpers.fakes.federation import ARN
 from tests.helpers.fakes.schedules import DAY, DEVICES, PLAN, SERVED_SPEC, Scheduled
-from tests.helpers.meters import FORECAST
 from tests.helpers.rounds.federation import put_data, put_program
 
 PRIVATE = {"rounds": 2, "privacy": {"epsilon": 0.1}}
@@ -214,17 +213,13 @@ def test_only_a_fair_comparison_promotes(cloud, results, outcome, words):
     ("is_forecast", "later", "is_fair"),
     [(True, 202, True), (True, 203, False), (True, 199, False), (False, 202, False)],
 )
-def test_only_the_test_set_of_a_forecast_may_grow_a_little_between_measurements(cloud, is_forecast, later, is_fair):
+def test_only_the_test_set_of_a_forecast_may_grow_a_little(cloud, monkeypatch, is_forecast, later, is_fair):
+    monkeypatch.setattr(comparing, "is_forecast", lambda _: is_forecast)
     cloud.set(DEVICES, rollout=PLAN)
     cloud.tick()
     cloud.train()
     cloud.measure(0.9, examples=200)
-    cloud.report(cloud.start(), 0.8, examples=later)
-    if is_forecast:
-        spec = SERVED_SPEC.model_copy(update={"preprocessing": {INPUT_KIND: FORECAST.to_json()}})
-        for version in (1, 2):
-            cloud.models.put(keys.model_file("toy", version, keys.SPEC_FILE), spec.model_dump_json().encode())
-    assert cloud.end().outcome == ("in_stages" if is_fair else None)
+    assert cloud.measure(0.8, examples=later).outcome == ("in_stages" if is_fair else None)
 
 
 def test_no_version_is_measured_twice_under_masks(cloud):
