@@ -1,5 +1,3 @@
-"""Generate logs/PERSON.csv and sounds/PERSON/CLASS/N.wav for training, and day.csv and room.wav to try the models."""
-
 from pathlib import Path
 
 import numpy as np
@@ -29,6 +27,12 @@ def whistle(name):
     return 0.3 * sound * np.exp(-((time / 0.25) ** 4)) + rng.normal(0, 0.002, 16_000)
 
 
+def meter(days):
+    hours = np.arange(24 * days)
+    kwh = rng.uniform(1, 50) * rng.normal(2 + np.sin(hours * np.pi / 12), 0.1)
+    return "time,kwh\n" + "".join(map("{}:00,{:.2f}\n".format, np.datetime64("2026-03-02T00") + hours, kwh))
+
+
 Path("logs").mkdir(exist_ok=True)
 for person in range(6):
     Path(f"logs/person-{person}.csv").write_text("\n".join(["time,x,y,z,activity", *map(",".join, move(30))]))
@@ -40,3 +44,7 @@ for person in range(6):
 
 Path("day.csv").write_text("\n".join(["time,x,y,z", *(row for row, _ in move(5))]))
 soundfile.write("room.wav", np.concatenate([whistle("up"), rng.normal(0, 0.002, 16_000), whistle("down")]), 16_000)
+Path("meters").mkdir(exist_ok=True)
+for home in range(6):
+    Path(f"meters/home-{home}.csv").write_text(meter(28))
+Path("week.csv").write_text(meter(8))

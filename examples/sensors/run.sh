@@ -7,6 +7,8 @@ edgetrain simulate --task moves --csv logs --label-column activity --window 2.56
 edgetrain predict moves-model day.csv
 edgetrain simulate --task whistles --audio sounds --save whistles-model
 edgetrain predict whistles-model room.wav
+edgetrain simulate --task load --csv meters --label-column kwh --ahead 1h --save load-model
+edgetrain predict load-model week.csv
 edgetrain up --detach
 edgetrain data import --task moves --csv logs --label-column activity
 edgetrain data import --task whistles --audio sounds

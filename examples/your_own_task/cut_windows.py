@@ -1,5 +1,3 @@
-"""Convert readings/NAME.csv to windows/NAME.npz: x [windows, 50, 3], y [windows]."""
-
 import csv
 from pathlib import Path
 
