@@ -107,7 +107,7 @@ class InputSettings(Contract):
         """Return answers [examples] that need no model, by names such as "the last value". A regression has to beat them."""
         return {}
 
-    def estimate_times(self, _x: "Array", /) -> "Array | None":
+    def estimate_times(self, _x: "Array", /) -> list[float] | None:
         """Return the seconds from the first of a client's consecutive examples to each; None if they have no order in time."""
         return None
 

@@ -2,6 +2,7 @@
 
 import math
 from dataclasses import replace
+from itertools import accumulate, pairwise
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Self
 
 from pydantic import Field, PositiveFloat, model_validator
@@ -131,16 +132,14 @@ class Windows(InputSettings):
                 answers[f"the same time {distance} before"] = x[:, self.ahead - seasons * samples - 1, 0]
         return answers
 
-    def estimate_times(self, x: "Array", /) -> "Array | None":
+    def estimate_times(self, x: "Array", /) -> list[float] | None:
         """Return the seconds from a forecast's first window to each. Only a calendar shows gaps, and only their part of a week."""
-        import numpy as np
-
         if not self.is_forecast:
             return None
         if not self.has_calendar or self.hop / self.rate >= WEEK:
-            return np.arange(len(x)) * self.hop / self.rate
-        seconds = x[:, -1, -1].astype(float) * SECONDS["h"]
-        return np.cumsum(np.diff(seconds, prepend=seconds[:1]) % WEEK)
+            return [at * self.hop / self.rate for at in range(len(x))]
+        steps = ((later - earlier) * SECONDS["h"] % WEEK for earlier, later in pairwise(x[:, -1, -1].tolist()))
+        return [*accumulate(steps, initial=0.0)]
 
     def list_features(self) -> tuple[str, ...]:
         """Return the features of those settings that the first clients for logs lack."""

@@ -22,7 +22,7 @@ def summarize(settings: Windows, x: Array) -> dict[str, Array]:
     """
     if settings.is_forecast:
         return {RELATIVE_STEP_OF + name: measure_relative_step(x[..., at]) for at, name in enumerate(settings.channels)}
-    channels = np.moveaxis(x[..., : len(settings.channels)], -1, 0).astype(float, order="C")
+    channels = np.moveaxis(x, -1, 0).astype(float, order="C")
     deviations = take_log(channels.std(-1))
     roughness = take_log(np.abs(np.diff(channels)).mean(-1)) - deviations
     summaries = {

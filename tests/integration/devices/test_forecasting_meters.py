@@ -16,7 +16,7 @@ from edgetrain.sdk.deployment import Deployment
 from tests.helpers.meters import list_forecasts, make_meter
 
 TASK = "metered"
-NEW_TASK = f"tasks new {TASK} --ahead 1h --window 1d --rate 1/h --label-column kwh --bounds kwh=0:10"
+NEW_TASK = f"tasks new {TASK} --ahead 1h --window 1d --rate 1/h --bounds kwh=0:10"
 FIRST_HOURS = 84
 HOURS = 600
 
@@ -50,6 +50,7 @@ def test_meters_train_on_the_logs_that_they_forecast(api, tmp_path, monkeypatch)
             stack.enter_context(device.training(TASK, "--every", "1"))
         first = operator.federate(f"{TASK}.py", devices=2, secure_aggregation=False).wait()
         assert first.run.rounds[0].examples == 2 * 48  # of 60 windows, the last fifth tests
+        assert "the best naive answer" in first.verdict.summary
         operator.models.rollout(TASK, 1)
         assert len(answer_new_rows(home)) == 61
 

@@ -280,7 +280,7 @@ def _make_timeline(spec: TaskSpec, x: Array, labels: Array, answers: Array, owne
     return Timeline(
         truths=_round_plotted(labels[rows]),
         answers=_round_plotted(answers[rows]),
-        times=_round_plotted(seconds / TIME_UNITS[unit]),
+        times=_round_plotted(np.array(seconds) / TIME_UNITS[unit]),
         unit=unit,
         client=client,
     )
