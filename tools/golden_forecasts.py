@@ -44,6 +44,7 @@ def _write_dated_logs() -> Iterator[tuple[str, str]]:
         return "\n".join(map(",".join, cells))
 
     yield "even rows", _write_log(EVEN)
+    yield "an outlier", _write_log(EVEN).replace(",2.00", ",-9999", 1)
     yield "jitter", _write_log(np.arange(16) + np.random.default_rng(0).uniform(-0.4, 0.4, 16))
     yield "a higher rate", _write_log(np.arange(26) / 3)
     yield "a lower rate", _write_log(range(0, 16, 2))

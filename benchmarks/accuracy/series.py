@@ -1,7 +1,8 @@
 """Measure forecasts and remaining life with the defaults, beside naive answers and scikit-learn. pandas scores what `predict` answers.
 
 FOLDER has homes.csv (home, time, kwh: CityLearn Challenge 2022, Nweye, Nagy and others), grid.csv (zone, time, mw: PJM Interconnection,
-January to June 2017), and engines.csv with engines_test.csv (unit, cycle, 24 channels, rul up to 125: C-MAPSS FD001, Saxena et al. 2008).
+January to June 2017), transformers.csv (station, time, six loads, OT: ETTh1 and ETTh2, Zhou et al. 2021),
+and engines.csv with engines_test.csv (unit, cycle, 24 channels, rul up to 125: C-MAPSS FD001, Saxena et al. 2008).
 """
 
 import argparse
@@ -18,7 +19,13 @@ import edgetrain
 from benchmarks.tables import add_write_option, markdown, show
 
 #: File, client column, label and hours ahead.
-FORECASTS: Final = (("homes", "home", "kwh", 1), ("grid", "zone", "mw", 1), ("grid", "zone", "mw", 24))
+FORECASTS: Final = (
+    ("homes", "home", "kwh", 1),
+    ("grid", "zone", "mw", 1),
+    ("grid", "zone", "mw", 24),
+    ("transformers", "station", "OT", 1),
+    ("transformers", "station", "OT", 24),
+)
 TEST_SHARE: Final = 0.2
 WEEK: Final = 168
 CYCLES: Final = 30

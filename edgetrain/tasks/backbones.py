@@ -122,10 +122,11 @@ def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, 
     return build_network(length, means, deviations, trends=trends)
 
 
-def forecast(windows: "Windows") -> "keras.Model":
+def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model":
     """Return the whole model of a forecast, for an `input_kind` with `ahead`: fixed features, and a layer for `Linear`.
 
     The layer gives the change since the last reading, in units of the window's usual change. So series of any level learn together.
+    With `non_negative`, a window without a negative reading gets no negative forecast.
 
     Raises:
         TaskInvalid: the windows have no `ahead`.
@@ -134,7 +135,7 @@ def forecast(windows: "Windows") -> "keras.Model":
 
     if not windows.is_forecast:
         raise TaskInvalid("backbones.forecast needs Windows with `ahead`: expected at least ahead=1")
-    return build_network(windows)
+    return build_network(windows, non_negative=non_negative)
 
 
 def whisper(samples: int = 16_000, *, highest_hz: float = 8_000) -> "keras.Model":

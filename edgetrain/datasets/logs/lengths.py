@@ -21,7 +21,7 @@ MAX_SHARE: Final = 1 / 3
 MIN_SEASONAL_HORIZON: Final = 300
 #: A forecast's default hop keeps the numbers of all windows, and the windows in which a reading is, within these bounds.
 MAX_NUMBERS: Final = 2**26
-MAX_REPEATS: Final = 400
+MAX_REPEATS: Final = 1024
 
 
 def count_window(given: object, rate: float) -> int:

@@ -86,7 +86,9 @@ def propose_task(request: TaskRequest) -> Proposal:
     others += [f"The column {name} is left out, because {reason}." for name, reason in left_out.items()]
     others += _explain_clock(settings)
     if settings.is_forecast:
-        return Proposal(write_forecast_task(settings, origin), [*others, *_explain_forecast(settings)])
+        bounds = None if public is None else public.find_bounds(survey.label)
+        source = write_forecast_task(settings, origin, non_negative=(bounds or survey.numbers).low >= 0)
+        return Proposal(source, [*others, *_explain_forecast(settings)])
     reasons = [
         *([tables.label_reason] if tables is not None and tables.label_reason else [label, content]),
         *others,

@@ -49,6 +49,8 @@ VALID_STEPS: Final = 3
 LONG_STEP: Final = 5
 #: A clock is regular if this share of its steps are within this fraction of the usual one. Its other steps are lost rows.
 REGULAR, NEAR = 0.85, 0.02
+#: The fractions by which a forecast's usual steps may differ: as much as months do, or else with much jitter.
+SERIES_TOLERANCES: Final = (0.1, 1 / 3)
 #: A rate is rounded to a whole number, or to that of a whole number of seconds, if that changes it by at most this fraction.
 ROUNDING: Final = 0.005
 
@@ -97,7 +99,7 @@ def survey_series_clock(tables: Logs, rate: float | None, column: str | None, *,
         log = join_clock(log, name)
         if (place := _choose_clock(log, name, taken, is_needed=rate is None and not counts_rows)) is None:
             return Clock(None, rate or 1)
-        clock = _measure_clock(log, place, 0, rate, merges_equal=True)
+        clock = _measure_clock(log, place, 0, rate, is_series=True)
         if clock.unit and not (clock.is_dated or rate or counts_rows or find_named_unit(log.names[place])):
             raise DataFileInvalid(
                 f"{log.cell(0, place)}, which has no unit: expected {option('rate')}, such as 1/15min, or {option('ahead', '1row')}"
@@ -189,6 +191,16 @@ def measure_period(times: Array) -> float:
     return float(changes[np.abs(changes) <= longest].mean())
 
 
+def _measure_series_period(times: Array) -> float:
+    """Return the step that most readings keep, exactly or with jitter, however many are missing. Otherwise see `measure_period`."""
+    steps = measure_steps(times)
+    distances = np.abs(steps / np.quantile(steps, 1 / 2, method="lower") - 1)
+    for tolerance in SERIES_TOLERANCES:
+        if (is_usual := distances < tolerance).mean() > 1 / 2:
+            return float(steps[is_usual].mean())
+    return measure_period(times)
+
+
 def _read_logs(tables: Logs, fewest: int = limits.MIN_WINDOW_SAMPLES) -> Iterator[Table]:
     for _, table in tables.read(tables.options.reading, Remarks()):
         place = tables.places(table)[0]
@@ -205,8 +217,8 @@ def _select_readings(log: Table, clock: int, taken: Collection[str]) -> Table:
     return log.rows(~log.numbers(max(shares, key=shares.__getitem__)).gaps)
 
 
-def _measure_clock(log: Table, place: int, window: float, rate: float | None, *, merges_equal: bool = False) -> Clock:
-    """Return the clock in a column. If it `merges_equal` times, their rows count as one, and do not share a step."""
+def _measure_clock(log: Table, place: int, window: float, rate: float | None, *, is_series: bool = False) -> Clock:
+    """Return the clock in a column. In a forecast's log, which `is_series`, rows with equal times count as one."""
     notation, name, day_first, unit = Notation.detect(log, place) or Notation(), log.names[place], log.day_first, None
     if notation.form == "number":
         times = read_channel(log, place, None, alone=False)
@@ -218,10 +230,11 @@ def _measure_clock(log: Table, place: int, window: float, rate: float | None, *,
             day_first = True in shown
     times = times[order_rows(times)]
     is_dated = notation.form == "date" or (notation.form == "number" and are_unix_times(times))
-    if merges_equal:
+    measure = _measure_series_period if is_series else measure_period
+    if is_series:
         times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]
     ticks = np.diff(np.unique(times))
-    if len(ticks) and (period := measure_period(times)) > 0:
+    if len(ticks) and (period := measure(times)) > 0:
         if notation.form == "number":
             unit = find_named_unit(name) or _guess_unit(log, place, float(np.median(times)), period, window, rate)
         tick, period = np.median(ticks) * SECONDS[unit or "s"], period * SECONDS[unit or "s"]

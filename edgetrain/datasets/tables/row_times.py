@@ -68,9 +68,10 @@ class RowClocks:
         midnights = first - first % DAY  # a date may have the time of day, too
         return np.asarray(midnights + sum(finer))
 
-    def suggest_forecast(self, remarks: Remarks) -> None:
-        """Name `--ahead` for a table of times and numbers. If the task takes dates, its verdict does that."""
-        if not self._dates:
+    def suggest_forecast(self, labels: Array, remarks: Remarks) -> None:
+        """Name `--ahead` for a table of times and numbers. A task that takes dates needs that only if its labels change slowly."""
+        is_smooth = np.abs(np.diff(labels, axis=0)).sum() < np.abs(labels - labels.mean(0)).sum() / 2
+        if is_smooth or not self._dates:
             remarks.state(
                 "The model sees one row at a time. For a forecast from earlier rows, use a new task name and, for example, --ahead 1h"
             )

@@ -224,7 +224,7 @@ class TableSource(ClientSource):
         if places and is_import:
             findings.recurrences.add_rows(*examples[:2], [table.columns[place] for place in places])
             if self._task.kind == "regression":
-                findings.clocks.suggest_forecast(findings.remarks)
+                findings.clocks.suggest_forecast(examples[1], findings.remarks)
         return findings.clocks.read_times(table, places, findings.remarks) if self._hold_out.last else None
 
     def _join_clients(self, pieces: Iterator[_ClientRows], findings: _Findings) -> Iterator[_ClientRows]:

@@ -78,7 +78,7 @@ class LogStream:
         cut, counts = Cut.join([one for one in outcomes if isinstance(one, Cut)]), self._reader.counts
         told, self._told = self._told, counts
         news = [f"{remark}: first in {where}" for remark in counts if remark not in (*told, *self._losses)]
-        notes = (*self._first_notes, *news)
+        notes = tuple(news) if len(cut) else (*self._first_notes, *news)
         self._first_notes = ()
         return ExampleBatch(
             cut.x,

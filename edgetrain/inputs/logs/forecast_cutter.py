@@ -1,5 +1,6 @@
 """Cut the window that ends at each reading of a series, as soon as that arrives. No later row has a part in it (ADR 82)."""
 
+import math
 from collections import Counter
 from itertools import pairwise
 from typing import Final, Self
@@ -14,11 +15,17 @@ from edgetrain.inputs.logs.spec import Windows
 
 #: A reading stands for a time if it is less than this part of a step away.
 NEAR: Final = 0.49
+#: A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples.
+OUTLYING: Final = 100
+TRIMMED: Final = 0.05
 
-NOT_LATER: Final = "Skipped rows that are no later than an earlier one, as when summer time ends"
+NOT_LATER: Final = "Skipped rows that repeat a time or come late"
 WITHOUT_READING: Final = "Rows without a value of {}, which give no forecast"
 HELD: Final = "Windows in which a missing reading was replaced by the one before it"
 SPARSE: Final = "Windows that lack half of their readings or more"
+OUTLIER: Final = (
+    "Windows with a reading far from the others, which can spoil a forecast (if it marks a gap, leave it empty)"
+)
 ABSENT: Final = "Windows without any reading of {}, which then counts as steady"
 
 
@@ -45,6 +52,14 @@ def find_readings(times: Array, wanted: Array, step: float, last: Array | int) -
     after = np.minimum(before + 1, last)
     is_nearer = times[after] - wanted < np.minimum(wanted - times[before], NEAR * step)
     return np.where(is_nearer, after, before)
+
+
+def _count_with_outliers(samples: Array) -> int:
+    """Return how many of [windows, length] have an outlier. None has one that is flat otherwise, as rain mostly is."""
+    ordered = np.sort(samples)
+    trimmed = math.ceil(TRIMMED * samples.shape[1])
+    usual = ordered[:, -1 - trimmed] - ordered[:, trimmed]
+    return int(((usual > 0) & (ordered[:, -1] - ordered[:, 0] > OUTLYING * usual)).sum())
 
 
 class _History:
@@ -155,9 +170,10 @@ class ForecastCutter:
         self.counts[GAPS] += int((np.isfinite(steps) & (steps >= settings.max_gap + NEAR)).sum())
 
     def _count_windows(self, places: Array, ages: Array) -> None:
-        """Count the windows with too few or too many readings, from the positions and ages of those that they use."""
+        """Count the windows with too few, too many or outlying readings, from the positions and ages of those that they use."""
         length = self._settings.length
         held = (ages >= NEAR).sum(1)
+        self.counts[OUTLIER] += _count_with_outliers(self._histories[0].values[places])
         self.counts[HELD] += int((held > 0).sum())
         self.counts[SPARSE] += int((held >= length // 2).sum())
         self.counts[FASTER] += int((places[:, -1] - places[:, 0] > length * OTHER_RATE).sum())

@@ -88,8 +88,8 @@ def _gives_relative_forecast(spec: TaskSpec, head: Any) -> bool:
     x = rng.normal(size=(16, *spec.seen.shape)).astype(np.float32)
     kernel = rng.normal(size=(features, 1)).astype(np.float32)
     answer = head.stateless_call([kernel, np.ones(1, np.float32)], head.non_trainable_variables, x, training=False)[0]
-    inputs, usual_change, last = np.hsplit(x.reshape(len(x), -1), [features, features + 1])
-    return np.allclose(answer, compute_forecast(inputs @ kernel + 1, usual_change, last), rtol=1e-3, atol=1e-2)
+    inputs, *references = np.hsplit(x.reshape(len(x), -1), range(features, spec.seen.size))
+    return np.allclose(answer, compute_forecast(inputs @ kernel + 1, *references), rtol=1e-3, atol=1e-2)
 
 
 def _measure_rescaling(spec: TaskSpec, head: Any) -> RescaledLinear:

@@ -11,7 +11,7 @@ from keras import Input, Model, layers, ops
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.durations import SECONDS
-from edgetrain.federated.learners.linear.relative import compress_change, compute_forecast
+from edgetrain.federated.learners.linear.relative import MAX_CHANGE, compress_change, compute_forecast
 from edgetrain.inputs.logs.spec import WEEK, Windows
 from edgetrain.tasks.pretrained.motion import apply_fixed
 
@@ -25,11 +25,13 @@ DEVIATION_SHARE: Final = 0.02
 #: Features that are not compressed are clipped at this many usual changes.
 MAX_PLAIN: Final = 9.0
 SMALLEST: Final = 1e-20
+#: By this factor, any negative reading in a window moves the bound at zero out of reach.
+UNBOUNDED: Final = 1e9
 #: The days that differ most from the day before: Monday, Saturday and Sunday.
 SPECIAL_DAYS: Final = [0, 5, 6]
 
 
-def build_network(settings: Windows) -> Model:
+def build_network(settings: Windows, *, non_negative: bool) -> Model:
     """Return the model from a window to the first channel's later reading. Untrained, it repeats the last one."""
     window = Input(settings.shape)
     channels = window[:, :, : len(settings.channels)]
@@ -50,7 +52,10 @@ def build_network(settings: Windows) -> Model:
 
     features = layers.Concatenate()([layers.Flatten()(part) for part in parts])
     output = layers.Dense(1, kernel_initializer="zeros", name="change")(features)
-    forecast = compute_forecast(output, usual_change[:, 0, :1], last[:, 0, :1], ops)
+    lowest = last - MAX_CHANGE * usual_change
+    if non_negative:
+        lowest = ops.maximum(lowest, UNBOUNDED * ops.minimum(ops.min(channels, 1, keepdims=True), 0.0))
+    forecast = compute_forecast(output, usual_change[:, 0, :1], last[:, 0, :1], lowest[:, 0, :1], ops)
     return Model(window, forecast, name="forecast")
 
 

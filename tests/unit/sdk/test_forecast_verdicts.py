@@ -107,3 +107,13 @@ def test_a_grown_log_with_equal_windows_is_tested_on_its_latest_period(tmp_path,
     tested = decode(federation.data.get(grown.client_tests[0].key))["y"]
     assert tested.ravel().tolist() == readings[1268 - round(1100 * share) : 1268].tolist()
     assert (first.caveats, grown.caveats, grown.notes, grown.earlier_caveats) == ((), (), (), caveats)
+
+
+def test_the_interval_is_that_of_ten_periods_which_the_clients_share():
+    from scipy import stats
+
+    by_period = np.random.default_rng(0).uniform(1, 3, 10)
+    errors = np.r_[np.repeat(by_period, 30), np.repeat(by_period, 20)][:, None]
+    found = assess_answers(LOAD, {}, 0 * errors, errors, owners=["b"] * 300 + ["a"] * 200)
+    assert found.intervals[MAE] == pytest.approx(stats.ttest_1samp(by_period, 0).confidence_interval(), rel=1e-3)
+    assert not found.clients

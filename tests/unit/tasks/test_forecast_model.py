@@ -71,3 +71,11 @@ def test_one_dataframe_with_dates_in_its_index_is_one_series(folder):
         result = edgetrain.simulate("single", data=log, label_column="kwh", ahead="2h", baselines=False)
     assert "on 147 test examples" in result.verdict.summary
     assert result.verdict.warning is None
+
+
+@pytest.mark.parametrize(("non_negative", "first", "sign"), [(True, 0, 0), (True, -0.1, -1), (False, 0, -1)])
+def test_a_forecast_is_negative_only_if_readings_can_be(non_negative, first, sign):
+    windows = edgetrain.inputs.Windows(channels=("kwh",), rate=1, length=8, hop=1, ahead=1)
+    model = edgetrain.backbones.forecast(windows, non_negative=non_negative)
+    model.get_layer("change").bias.assign([-2])
+    assert np.sign(model(np.array([first, 7, 6, 5, 4, 3, 2, 1.0])[None, :, None])) == sign

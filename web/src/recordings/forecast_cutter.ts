@@ -7,6 +7,19 @@ import type { Remarks, Span, Window } from "./recording";
 
 /** A reading stands for a time if it is less than this part of a step away. */
 const NEAR = 0.49;
+/** A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples. */
+const OUTLYING = 100;
+const TRIMMED = 0.05;
+const OUTLIER =
+  "Windows with a reading far from the others, which can spoil a forecast (if it marks a gap, leave it empty)";
+
+/** Return whether a window's samples have an outlier. They have none if they are flat otherwise, as rain mostly is. */
+function hasOutlier(samples: readonly number[]): boolean {
+  const ordered = Float64Array.from(samples).sort();
+  const measureRange = (trimmed: number) => (ordered.at(-1 - trimmed) as number) - (ordered[trimmed] as number);
+  const usual = measureRange(Math.ceil(TRIMMED * samples.length));
+  return usual > 0 && measureRange(0) > OUTLYING * usual;
+}
 
 /** The readings of one channel. The first is a zero from infinitely long ago. */
 class History {
@@ -123,7 +136,7 @@ export class ForecastCutter {
       return false;
     }
     const steps = (time - this.#series.newest) / this.#step;
-    remarks.count("Skipped rows that are no later than an earlier one, as when summer time ends", steps <= 0);
+    remarks.count("Skipped rows that repeat a time or come late", steps <= 0);
     remarks.count(GAPS, Number.isFinite(steps) && steps >= settings.max_gap + NEAR);
     return steps > 0;
   }
@@ -162,10 +175,11 @@ export class ForecastCutter {
     return wanted.map(() => 0);
   }
 
-  /** Count a window with too few or too many readings, from the positions and ages of those that it uses. */
+  /** Count a window with too few, too many or outlying readings, from the positions and ages of those that it uses. */
   #countWindow(places: readonly number[], ages: readonly number[]): void {
     const { length } = this.settings;
     const held = ages.filter((age) => age >= NEAR).length;
+    this.remarks.count(OUTLIER, hasOutlier(places.map((place) => this.#series.getValue(place))));
     this.remarks.count("Windows in which a missing reading was replaced by the one before it", held > 0);
     this.remarks.count("Windows that lack half of their readings or more", held >= Math.floor(length / 2));
     this.remarks.count(FASTER, (places.at(-1) as number) - (places[0] as number) > length * OTHER_RATE);

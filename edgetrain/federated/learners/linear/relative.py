@@ -9,8 +9,8 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float64
 
-#: The features end with the usual change and the last reading, which the layer does not get.
-REFERENCES: Final = 2
+#: The features end with the usual change, the last reading and the lowest forecast, which the layer does not get.
+REFERENCES: Final = 3
 #: Changes are clipped at this many usual ones.
 MAX_CHANGE: Final = 100.0
 
@@ -24,13 +24,13 @@ def compress_change(change: Any, ops: Any = np) -> Any:
     return clipped / (ops.sqrt(ops.abs(clipped) + 0.25) + 0.5)
 
 
-def compute_forecast(output: Any, usual_change: Any, last: Any, ops: Any = np) -> Any:
+def compute_forecast(output: Any, usual_change: Any, last: Any, lowest: Any, ops: Any = np) -> Any:
     """Return the reading for which a layer's output stands."""
-    return output * (ops.abs(output) + 1.0) * usual_change + last
+    return ops.maximum(output * (ops.abs(output) + 1.0) * usual_change + last, lowest)
 
 
 def compute_targets(x: Array, labels: Array) -> tuple[Float64, Array]:
     """Return the outputs that would give the labels [n, 1], and which examples have one: a flat window has no usual change."""
-    usual_change, last = np.hsplit(x[:, -REFERENCES:].astype(np.float64), REFERENCES)
+    usual_change, last, _ = np.hsplit(x[:, -REFERENCES:].astype(np.float64), REFERENCES)
     varies = usual_change > 0
     return compress_change((labels - last) / np.where(varies, usual_change, 1)), varies

@@ -24,7 +24,7 @@ from edgetrain.contracts.assessment import (
 )
 from edgetrain.contracts.columns import has_dates
 from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE, main_metric
-from edgetrain.inputs.declarations import find_encoding_settings
+from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
 
@@ -43,6 +43,8 @@ TIME_UNITS: Final[Mapping[TimelineUnit, float]] = {
     "milliseconds": 1e-3,
 }
 MIN_TIME_UNITS: Final = 3
+#: Neighbouring forecasts err alike, also at different clients, so their intervals are over so many periods.
+PERIODS: Final = 10
 
 
 def assess_metrics(
@@ -87,7 +89,9 @@ def assess_answers(
     if owners:
         by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners))
         found = found.model_copy(update={"by_client": by_client})
-    if not count:
+    if not count and is_forecast(spec):
+        clients = _number_periods(owners or [""] * len(labels)).tolist()
+    elif not count:
         return found
     kept, intervals = slice(None) if counted is None else counted, {}
     groups = np.repeat(clients, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
@@ -95,7 +99,14 @@ def assess_answers(
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
         low, high = found.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
-    return found.model_copy(update={"clients": count, "intervals": intervals})
+    return found.model_copy(update={"clients": count or found.clients, "intervals": intervals})
+
+
+def _number_periods(owners: Sequence[str]) -> Array:
+    """Return in which of the equal `PERIODS` of its client's test each forecast lies. They are in the order of time."""
+    _, codes, sizes = np.unique(owners, return_inverse=True, return_counts=True)
+    places = np.argsort(codes, kind="stable").argsort() - (sizes.cumsum() - sizes)[codes]
+    return np.asarray(places * PERIODS // sizes[codes])
 
 
 def score_clients(

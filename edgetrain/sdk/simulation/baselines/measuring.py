@@ -13,6 +13,7 @@ from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
 from edgetrain.federated.auxiliary_tensors import Tensors
+from edgetrain.inputs.declarations import is_forecast
 from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import PersonalModels
@@ -86,6 +87,8 @@ class FinishedRun:
 def is_default(run: FinishedRun, reporter: Reporter) -> bool:
     """Return whether the run gets baselines without asking for them. A note says if only its size prevents that."""
     if not run.is_cheap or run.facts.record.is_protected:
+        return False
+    if is_forecast(run.facts.spec) and len(run.facts.data.clients) == 1:
         return False
     examples = sum(member.num_examples for member in run.facts.data.clients)
     if examples > MAX_EXAMPLES or examples * run.facts.spec.seen.size > MAX_INPUTS:

@@ -10,9 +10,10 @@ from edgetrain import DataOptions
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.kinds import TaskRequest
 from edgetrain.datasets.logs.propose import propose_task
+from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.errors import UsageError
 from edgetrain.inputs.declarations import find_settings
-from edgetrain.tasks.registry import get_task_lazily
+from tests.helpers.meters import describe_forecaster
 
 
 def make_log(rows=111, step="h"):
@@ -31,8 +32,9 @@ def generate(tmp_path):
         options = DataOptions(csv=tmp_path / "logs", **given)
         file = tmp_path / "load.py"
         request = TaskRequest(file=file, folder=open_named_data(options), options=options, say=print)
-        file.write_text(propose_task(request).source)
-        task = get_task_lazily(str(file), print)
+        exec(propose_task(request).source, names := {})  # noqa: S102
+        spec = describe_forecaster(names["input_kind"])
+        task = make_reader_task(spec.model_copy(update={"labels": names["labels"]}))
         return task, lambda **other: open_named_data(DataOptions(csv=options.csv, **given | other)).source(task)
 
     return run
@@ -48,7 +50,8 @@ def list_ends(part):
         ("h", 600, "1h", (1, 168, 1)),
         ("h", 600, timedelta(days=1), (24, 168, 1)),
         ("h", 200, "2 rows", (2, 48, 1)),
-        ("15min", 2100, "1h", (4, 672, 5)),
+        ("15min", 2100, "1h", (4, 672, 1)),
+        ("5min", 6100, "1h", (12, 2016, 5)),
         ("s", 600, "10s", (10, 40, 1)),
         ("D", 200, "1d", (1, 32, 1)),
         ("MS", 200, "1row", (1, 32, 1)),
@@ -65,6 +68,13 @@ def test_the_label_is_the_first_channel_and_no_part_of_the_clock_is_one(generate
     log = pd.DataFrame({"Date": time.date, "Hour": time.hour, "heat": np.sin(range(111)), "kwh": range(111)})
     settings = find_settings(generate({"one": log}, ahead="1h", label_column="kwh")[0])
     assert (settings.channels, settings.time_column, settings.rate) == (("kwh", "heat"), "Date+Hour", 1 / 3600)
+
+
+@pytest.mark.parametrize("jitter", [0, 20])
+def test_many_missing_readings_do_not_lower_the_rate(generate, jitter):
+    log = make_log(900, "5min").sample(frac=0.65, random_state=0)
+    log["time"] += pd.to_timedelta(np.random.default_rng(0).integers(jitter + 1, size=len(log)), "s")
+    assert find_settings(generate({"one": log}, ahead="1h")[0]).ahead == 12
 
 
 def test_a_unix_time_beside_a_date_is_the_whole_clock(generate):

@@ -75,6 +75,10 @@ def test_a_gap_repeats_the_reading_before_it_and_a_longer_one_ends_the_windows()
     assert "Gaps in time, which no window spans: 1" in notes
 
 
+def test_a_reading_far_from_the_others_is_noted():
+    assert encode(make_log().replace({50: -9999}))[1].endswith("(if it marks a gap, leave it empty): 12")
+
+
 def test_another_channel_that_fails_costs_no_forecast():
     values = np.stack([np.arange(30), np.where(np.arange(30) == 5, 7, np.nan)], 1)
     cutter = ForecastCutter(PLAIN)
