@@ -79,6 +79,6 @@ def split_by_time(settings: Windows, ends: Array, share: float) -> tuple[Array, 
     count = min(math.ceil(round(share * len(ends), 6)), len(ends) - 1)
     first = np.sort(ends)[-count] if count else np.inf
     trained = ends + (settings.ahead - NEAR) / settings.rate < first
-    if not trained.any():
-        return ~trained, trained
+    if not trained.any():  # too few for a test, so all train
+        return np.ones_like(trained), np.zeros_like(trained)
     return trained, ends >= first

@@ -89,12 +89,11 @@ def assess_answers(
     if owners:
         by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners))
         found = found.model_copy(update={"by_client": by_client})
-    if not count and is_forecast(spec):
-        clients = _number_periods(owners or [""] * len(labels)).tolist()
-    elif not count:
+    if not count and not is_forecast(spec):
         return found
+    units = np.asarray(clients) if count else _number_periods(owners or [""] * len(labels))
     kept, intervals = slice(None) if counted is None else counted, {}
-    groups = np.repeat(clients, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
+    groups = np.repeat(units, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
     for name, score in _make_scorers(spec.kind, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
         low, high = found.intervals.get(name, ends)
