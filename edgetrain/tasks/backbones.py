@@ -114,7 +114,7 @@ def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
     `deviations` give the rough scale of each channel.
 
-    For a number at the window's end, `trends` adds the last sample, and features of the channels' slopes that are about this large.
+    For a number at the window's end, `trends` adds features of its last samples, and some of the slopes that are about this large.
     The others are about as large as 1, and `Linear` prefers larger ones if that fits better.
     """
     from edgetrain.tasks.pretrained.motion import build_network

@@ -23,6 +23,9 @@ WITH_LEVEL: Final = 0.25
 THRESHOLDS: Final = (0.03, 2.0)
 #: The random mixtures of the channels' levels and slopes.
 MIXTURES: Final = 256
+#: Other features do not show when something happened, so kernels also see this last part of a window, of at least so many samples.
+RECENT_PART: Final = 8
+MIN_RECENT: Final = 16
 
 
 def build_network(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0) -> Model:
@@ -36,6 +39,8 @@ def build_network(length: int, means: Sequence[float], deviations: Sequence[floa
     parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
     if trends:
         parts += [x[:, -1], *(float(trends) * part for part in _compute_trends(level, change))]
+        if (recent := max(length // RECENT_PART, MIN_RECENT)) <= length // 4:
+            parts += _apply_kernels(x[:, -recent:])
     model = Model(window, layers.Concatenate()([layers.Flatten()(part) for part in parts]), name="motion")
     model.trainable = False
     return model
