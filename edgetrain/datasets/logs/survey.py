@@ -229,7 +229,7 @@ def _measure_clock(log: Table, place: int, window: float, rate: float | None, *,
         ):
             day_first = True in shown
     times = times[order_rows(times)]
-    is_dated = notation.form == "date" or (notation.form == "number" and are_unix_times(times))
+    is_dated = notation.has_dates(times)
     measure = _measure_series_period if is_series else measure_period
     if is_series:
         times = np.unique(times) if is_dated else times[np.diff(times, prepend=np.nan) != 0]

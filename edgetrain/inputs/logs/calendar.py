@@ -1,4 +1,4 @@
-"""What forecasts take from a log's dates: the hour of the week, and the order of its rows."""
+"""Read the hour of the week from a log's dates, and sort its rows by them."""
 
 from dataclasses import replace
 from typing import Final

@@ -13,7 +13,7 @@ from edgetrain.inputs.logs.cutter import FASTER, GAPS, OTHER_RATE, Cut
 from edgetrain.inputs.logs.ordering import MAX_DELAY, RESTARTS
 from edgetrain.inputs.logs.spec import Windows
 
-#: A reading stands for a time if it is less than this part of a step away.
+#: The tolerance, in steps, within which a reading matches the time of a sample.
 NEAR: Final = 0.49
 #: A window has an outlier if its range is so many times that without this share of its lowest and of its highest samples.
 OUTLYING: Final = 100

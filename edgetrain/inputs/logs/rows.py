@@ -20,7 +20,6 @@ from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.logs.split_clocks import join_clock, list_clock_columns
 from edgetrain.inputs.logs.times import FIRST_STEPS, Notation, choose_unit, list_named_clocks, measure_steps
 from edgetrain.inputs.logs.units import find_named_unit
-from edgetrain.inputs.tables.clocks import are_unix_times
 from edgetrain.inputs.tables.dates import parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
 from edgetrain.inputs.tables.table import Table
@@ -86,7 +85,7 @@ class RowParser:
         else:
             rows = order_rows(times)
         self._choose_unit(times[max(by_sensor, key=len, default=rows)[:PIECE_CELLS]])
-        self.is_dated = (self._notation or Notation()).form == "date" or are_unix_times(times)
+        self.is_dated = (self._notation or Notation()).has_dates(times)
         if self.settings.is_forecast:
             if self.is_dated:
                 rows = sort_dated_rows(times * SECONDS[self.unit], rows, 1 / self.settings.rate)

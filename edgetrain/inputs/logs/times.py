@@ -15,7 +15,7 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.numbers import Cell
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import is_gap, is_number, read_cell_text
-from edgetrain.inputs.tables.clocks import NAME
+from edgetrain.inputs.tables.clocks import NAME, are_unix_times
 from edgetrain.inputs.tables.dates import START, choose_zone, has_only_time, parse_moment, parse_zone
 from edgetrain.inputs.tables.table import Table
 from edgetrain.inputs.tables.values import DateRule, read_seconds
@@ -57,6 +57,10 @@ class Notation:
         if self.form == "minutes":
             return np.array([_read_minutes(table, row, place, cell) for row, cell in enumerate(table.columns[place])])
         return read_seconds(table, place, DateRule(day_first, self.zone, needs_day=self.form == "date", alone=alone))
+
+    def has_dates(self, times: Array) -> bool:
+        """Return whether these times, which were read in this notation, are dates or Unix times."""
+        return self.form == "date" or (self.form == "number" and are_unix_times(times))
 
     def format(self, seconds: float, unit: TimeUnit) -> float | str:
         """Return a time to the microsecond: a number in this unit, or text in ISO 8601."""

@@ -19,7 +19,7 @@ class NaiveComparison:
 
     @property
     def is_lost(self) -> bool:
-        """Whether the model is no better."""
+        """True if the model's error is at least that of the naive answer."""
         return self.own >= self.error
 
     def describe(self, named_metric: str) -> str:
