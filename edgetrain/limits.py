@@ -193,6 +193,8 @@ DEFAULT_FEEDBACK_PAGE: Final = 20
 
 # Devices (docs/devices.md).
 ENROLMENT_SECONDS: Final = 3_600  # how long a code is valid
+MAX_DEVICES_PER_CODE: Final = 1_000  # their ids are in one row
+FLEET_NAME_DIGITS: Final = 8  # of a device's id, after its fleet's name
 ENROLMENT_RATE: Final = 5
 ENROLMENT_BURST: Final = 10
 DEVICE_RATE: Final = 200  # 12,000 devices that each ask once a minute and ignore Retry-After

@@ -44,6 +44,13 @@ class EnrolmentRow(Contract):
     publisher_key: Pem
     device: Identifier | None = None
     site: InvitedSite | None = optional()
+    #: A fleet's code may be used by this many devices. `members` have done so, and `device` is the one that used it up.
+    count: int | None = optional()
+    members: tuple[Identifier, ...] | None = optional()
+
+    def name_device(self, device: str) -> str:
+        """Return the name under which the device with this id enrols."""
+        return self.name if self.count is None else f"{self.name}-{device[: limits.FLEET_NAME_DIGITS]}"
 
 
 class DeviceRow(Contract):
@@ -64,7 +71,7 @@ class EnrolmentRequest(Contract):
 
     code: str = Field(
         max_length=200,
-        description="The code from `edgetrain devices enrol`; it can be used once and expires after an hour.",
+        description="The code from `edgetrain devices enrol`; it expires after an hour, or when it is used up.",
     )
     public_key: Pem
     wake: WakeArn | None = optional("For a site in an AWS account: the function that wakes it.")

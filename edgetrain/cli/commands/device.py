@@ -1,8 +1,9 @@
 """`edgetrain device`: run this machine as a device. Needs the core install and no AWS permissions."""
 
+import shlex
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -31,9 +32,6 @@ from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import Cores
 from edgetrain.errors import UsageError
 
-if TYPE_CHECKING:
-    pass
-
 group = new_group("Use this machine as a device: enrol it, run the newest model, or train in a federation.")
 
 
@@ -52,8 +50,10 @@ def enrol(
     from edgetrain.clients.device.http import UrllibHttp
 
     identity = join(choose_folder(folder), api, code, UrllibHttp(), Disk())
-    console.result_with_advice(
-        f"This machine is enrolled as device {identity.name} ({identity.device}). Start it with `edgetrain device run`."
+    console.result(f"This machine is enrolled as device {identity.name} ({identity.device}).")
+    place = "" if folder is None else f" --folder {shlex.quote(str(folder))}"
+    console.note(
+        f"Next: `edgetrain device run --task TASK --train DIR --input DIR{place}`. Without --train, it only answers."
     )
 
 

@@ -1,5 +1,6 @@
 """`edgetrain devices`: manage the fleet, with permissions in the AWS account."""
 
+import shlex
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -18,18 +19,42 @@ ClientsTask = Annotated[str | None, typer.Option("--task", help="Only clients of
 
 @group.command()
 def enrol(
-    name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the device.", show_default=False)],
+    name: Annotated[
+        str, typer.Argument(metavar="NAME", help="Name of the device, or of the fleet.", show_default=False)
+    ],
     *,
+    count: Annotated[
+        int | None,
+        typer.Option(
+            metavar="N",
+            help="Let this many devices use the code. Each is called NAME, followed by the beginning of its id.",
+            show_default=False,
+        ),
+    ] = None,
+    task: Annotated[
+        str | None,
+        typer.Option(
+            "--task", help="Also print the commands that train this task: its name or file.", show_default=False
+        ),
+    ] = None,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Print an enrolment code for one device. It can be used once and expires after an hour."""
-    made = deployment.devices.enrol(name)
+    """Print an enrolment code for one device, or for a fleet. It expires after an hour."""
+    from edgetrain.tasks.registry import read_task_name
+
+    task_name = None if task is None else read_task_name(task)
+    made = deployment.devices.enrol(name, count=count)
     if as_json:
         console.emit(made)
-        return
-    console.note(f"Run this on the device before {made.expires_at}:")
-    console.result(f"edgetrain device enrol --api {made.api or 'URL'} --code {made.code}")
+    else:
+        console.note(f"Run this on {'each' if count else 'the'} device before {made.expires_at}:")
+        console.result(f"edgetrain device enrol --api {made.api or 'URL'} --code {made.code}")
+    if task is not None:
+        console.note(
+            f"Then start it with its examples and its input: `edgetrain device run --task {task_name} --train DIR --input DIR`"
+        )
+        console.note(f"Next: `edgetrain federate --task {shlex.quote(task)} --devices {count or 1}`")
 
 
 @group.command("list")
@@ -78,7 +103,9 @@ def revoke(
     if as_json:
         console.emit(done)
         return
-    console.result(f"{device} is revoked." if done.devices else f"{device} had not enrolled: its code is cancelled.")
+    console.result(
+        f"{device} is revoked." if done.devices else f"The code of {device} is cancelled. No device was revoked."
+    )
 
 
 @group.command()

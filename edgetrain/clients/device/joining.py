@@ -25,7 +25,8 @@ WAITS_FOR: Final = {
     "upgrade": "the open round requires features that this version of Edgetrain lacks: upgrade it on this device",
     "code": "the open round runs Python code that this device has not allowed: get its file from the operator, read it, and give it with "
     "--allow-code",
-    "program": "the deployment has no training program for this task: check the name, or import the task's data",
+    "program": "waiting for work: the deployment has no training program for this task until its first run. If that has begun, "
+    "check the name",
 }
 
 

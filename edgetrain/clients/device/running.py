@@ -94,6 +94,8 @@ class Runner:
         Raises:
             ThreadDied: a thread has died. No source waits for more than a moment, so that also shows without input.
         """
+        if self._source is not None and self._device.models.running is None:
+            self._say(f"the input waits until a version of task {self._device.task} is rolled out to this device")
         speaking, source = self.threads.start("api", self._speak), self._source
         try:
             while not self._stopped.is_set():

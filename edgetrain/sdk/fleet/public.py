@@ -23,15 +23,18 @@ class Devices:
     def __init__(self, session: "Session") -> None:
         self._session = session
 
-    def enrol(self, name: str) -> "EnrolmentDocument":
-        """Return the `code` with which one device can enrol under this name within an hour, and the `api`. It cancels earlier codes."""
+    def enrol(self, name: str, *, count: int | None = None) -> "EnrolmentDocument":
+        """Return the `code` with which one device can enrol under this name within an hour, and the `api`. It cancels earlier codes.
+
+        With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
+        """
         from edgetrain.sdk.cloud.outputs import read_outputs
         from edgetrain.sdk.fleet.publisher import connect_publisher
         from edgetrain.server.state.fleet.enrolling import enrol
 
         publisher, fleet = connect_publisher(self._session.connection)
         api = read_outputs(self._session.connection).get("ApiUrl")
-        return enrol(fleet, publisher, name, api, datetime.now(UTC))
+        return enrol(fleet, publisher, name, api, datetime.now(UTC), count)
 
     def list(self) -> "DevicesDocument":
         """Return the `devices` with their last reports: for each task, the `version`, `assigned_version`, `health` and `reasons`."""

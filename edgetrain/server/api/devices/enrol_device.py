@@ -46,7 +46,7 @@ def enrol_device(
         raise _refused(str(error)) from error
     row = DeviceRow(
         device=device,
-        name=code.name,
+        name=code.name_device(device),
         public_key=public_pem(key),
         enrolled_at=now().isoformat(timespec="seconds"),
         is_site=code.site is not None,

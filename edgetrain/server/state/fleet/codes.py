@@ -41,8 +41,7 @@ class Codes:
 
     def has_unused(self, name: str, now: float, *, is_site: bool) -> bool:
         """Return whether a device or site could enrol under this name. This reads all codes."""
-        sort = row_keys.dynamo_newest_code(name, is_site=is_site)
-        newest = self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
+        newest = self._read_newest(name, is_site=is_site)
         return any(
             (row.name, row.site is not None, row.device) == (name, is_site, None)
             and now < row.expires_at
@@ -54,17 +53,35 @@ class Codes:
         """Use a code to enrol a device, which may repeat that. `check` may raise to leave a valid code unused.
 
         Raises:
-            CodeRefused: the code is unknown, expired, cancelled, or used by another device; or another device has its name.
+            CodeRefused: the code is unknown, expired, cancelled, or used up by other devices; or another device has its name.
         """
 
         def used(row: EnrolmentRow | None) -> EnrolmentRow:
-            if row is None or row.expires_at <= now or row.device not in {None, device}:
+            if row is None or row.expires_at <= now:
+                raise CodeRefused(UNKNOWN)
+            if row.device not in {None, device} and device not in (row.members or ()):
                 raise CodeRefused(UNKNOWN)
             check(row)
+            if row.count is not None:
+                return self._add_member(digest, row, device)
             self._change(row.name, row.site is not None, lambda newest: self._claimed(newest, digest, row, device, now))
             return row.model_copy(update={"device": device})
 
         return self._rows.change(row_keys.DYNAMO_ENROLMENTS, digest, EnrolmentRow, used)
+
+    def _add_member(self, digest: str, row: EnrolmentRow, device: str) -> EnrolmentRow:
+        """Return the row of a fleet's code after a device has used it."""
+        if not self._is_valid(self._read_newest(row.name, is_site=False), digest, row):
+            raise CodeRefused(CANCELLED)
+        members = row.members or ()
+        if device in members:
+            return row
+        is_last = len(members) + 1 == row.count
+        return row.model_copy(update={"members": (*members, device), "device": device if is_last else None})
+
+    def _read_newest(self, name: str, *, is_site: bool) -> _Newest:
+        sort = row_keys.dynamo_newest_code(name, is_site=is_site)
+        return self._rows.get(row_keys.DYNAMO_NEWEST_CODES, sort, _Newest) or _Newest()
 
     def _claimed(self, newest: _Newest, digest: str, row: EnrolmentRow, device: str, now: float) -> _Newest:
         """Return a name's row after a device has used one of its codes. Of two that do so at once, one finds the other here."""

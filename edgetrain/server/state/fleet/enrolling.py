@@ -23,20 +23,26 @@ from edgetrain.server.state.trained_tasks import is_trained
 from edgetrain.storage.base import ObjectStore
 
 
-def enrol(devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime) -> EnrolmentDocument:
+def enrol(
+    devices: DeviceStore, publisher: Publisher, name: str, api: str | None, now: datetime, count: int | None = None
+) -> EnrolmentDocument:
     """Create a code with which one device can enrol under this name within an hour. Only the SHA-256 of the code is stored.
 
+    With a `count`, that many devices can use it. Each gets the name, followed by the beginning of its id.
+
     Raises:
-        UsageError: the name is invalid.
+        UsageError: the name or the count is invalid.
         NameTaken: an enrolled device has it.
     """
     _check_name(name)
+    if count is not None:
+        _check_fleet(name, count)
     if any(row.revoked_at is None for row in devices.names.named(name)):
         raise NameTaken(
             f"device {name} exists already: choose another name, or revoke the device with `edgetrain devices revoke {name}`"
         )
     expires_at = now + timedelta(seconds=limits.ENROLMENT_SECONDS)
-    code = add_code(devices, publisher, name, expires_at)
+    code = add_code(devices, publisher, name, expires_at, count=count)
     return EnrolmentDocument(name=name, code=code, api=api, expires_at=expires_at.isoformat(timespec="seconds"))
 
 
@@ -47,6 +53,8 @@ def add_code(
     expires_at: datetime,
     site: InvitedSite | None = None,
     mark: str = "",
+    *,
+    count: int | None = None,
 ) -> str:
     """Create and store the code of a device or a site. It begins with the `mark`, and cancels the earlier codes of that name."""
     key = publisher.public_key()
@@ -57,6 +65,7 @@ def add_code(
         audience=publisher.key_id,
         publisher_key=public_pem(key),
         site=site,
+        count=count,
     )
     devices.codes.add(hashlib.sha256(secret_of(code).encode()).hexdigest(), row)
     return code
@@ -127,6 +136,15 @@ def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> Invited
     program, spec = read_program(models, find_index(data, task) or DataIndex.without_data(task))
     sha256 = program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
     return InvitedTask(program=sha256, spec=spec)
+
+
+def _check_fleet(name: str, count: object) -> None:
+    if not isinstance(count, int) or not 1 <= count <= limits.MAX_DEVICES_PER_CODE:
+        raise UsageError(
+            f"the count is {count!r}: expected 1 to {limits.MAX_DEVICES_PER_CODE:,} devices. For more, create codes with other names"
+        )
+    if not is_id(f"{name}-{'0' * limits.FLEET_NAME_DIGITS}"):
+        raise UsageError(f"the name {name} leaves no room for the digits that each device adds: expected a shorter one")
 
 
 def _check_name(name: object) -> None:

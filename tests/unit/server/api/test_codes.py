@@ -8,16 +8,19 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.clients.device.enrolling import enrol_key
 from edgetrain.common import row_keys
-from edgetrain.common.p256 import public_pem
+from edgetrain.common.p256 import new_key, public_pem
 from edgetrain.contracts import EnrolmentRow, InvitedSite
-from edgetrain.errors import ApiRefused, DeviceNotFound
+from edgetrain.errors import ApiRefused, DeviceNotFound, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
 from edgetrain.sdk.fleet import devices as commands
 from edgetrain.server.api.http import utc
+from edgetrain.server.state.fleet.enrolling import enrol
 from edgetrain.storage.rows import TableRows
 from tests.helpers.api.console import Console
 from tests.helpers.api.every_route import join
+from tests.helpers.fakes.devices import API
 
 KINDS = pytest.mark.parametrize("kind", ["devices", "sites"])
 
@@ -159,3 +162,40 @@ def test_the_command_cancels_the_code_of_a_device_that_has_not_enrolled(console:
     assert "was cancelled" in refusal(console, code)
     with pytest.raises(DeviceNotFound):
         commands.revoke(cloud.devices, "north", cloud.clock())
+
+
+def make_fleet_code(console: Console, count: int, name: str = "pump") -> str:
+    cloud = console.cloud
+    return enrol(cloud.devices, cloud.publisher, name, API, cloud.clock(), count).code
+
+
+def test_a_fleets_code_enrols_its_count_of_devices_and_each_may_repeat_that(console: Console) -> None:
+    code, first, second = make_fleet_code(console, 2), new_key(), new_key()
+    enrolled = [enrol_key(console.cloud, API, code, key) for key in (first, first, second, first, second)]
+    assert len({one.name for one in enrolled}) == 2
+    assert all(one.name == f"pump-{one.device[:8]}" for one in enrolled)
+    assert "already used" in refusal(console, code)
+    revoked = commands.revoke(console.cloud.devices, enrolled[0].name, console.cloud.clock())
+    assert revoked.devices == (enrolled[0].device,)
+    assert "already used" in refusal(console, code)
+
+
+def test_a_fleets_code_ends_by_a_newer_one_a_revocation_or_time(console: Console) -> None:
+    cloud = console.cloud
+    older, code = make_fleet_code(console, 3), make_fleet_code(console, 3)
+    assert "cancelled" in refusal(console, older)
+    member = join(console, code)
+    commands.revoke(cloud.devices, "pump", cloud.clock())
+    assert "cancelled" in refusal(console, code)
+    assert cloud.devices.device(member).revoked_at is None
+    code = make_fleet_code(console, 3)
+    cloud.now += limits.ENROLMENT_SECONDS
+    assert "expired" in refusal(console, code)
+
+
+@pytest.mark.parametrize(
+    ("count", "name", "remedy"), [(0, "a", "1 to 1,000"), (1001, "a", "1 to 1,000"), (2, "a" * 56, "a shorter one")]
+)
+def test_an_impossible_fleet_gets_no_code(console: Console, count: int, name: str, remedy: str) -> None:
+    with pytest.raises(UsageError, match=remedy):
+        make_fleet_code(console, count, name)
