@@ -27,10 +27,12 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.results import Result
     from edgetrain.sdk.simulation.simulate import simulate
     from edgetrain.sdk.sites.owner import Site, new_site, open_site
+    from edgetrain.sdk.tasks.creating import new_task
     from edgetrain.sdk.tasks.updating import update_task
     from edgetrain.server.validation.run_options import RunOptions
     from edgetrain.tasks import backbones
     from edgetrain.tasks.base import Examples, Task
+    from edgetrain.tasks.builtin.dinov2_photographs import Dinov2Detection
     from edgetrain.tasks.builtin.large_photographs import LargePhotographDetection
     from edgetrain.tasks.builtin.photographs import PhotographDetection
     from edgetrain.tasks.registry import get_task
@@ -44,6 +46,7 @@ __all__ = [
     "ClientSource",
     "DataOptions",
     "Deployment",
+    "Dinov2Detection",
     "Examples",
     "LargePhotographDetection",
     "Linear",
@@ -71,6 +74,7 @@ __all__ = [
     "get_task",
     "inputs",
     "new_site",
+    "new_task",
     "open_site",
     "partition",
     "predict",
@@ -105,6 +109,7 @@ _MODULES: Final = {
     "Task": "tasks.base",
     "Examples": "tasks.base",
     "LargePhotographDetection": "tasks.builtin.large_photographs",
+    "Dinov2Detection": "tasks.builtin.dinov2_photographs",
     "PhotographDetection": "tasks.builtin.photographs",
     "ClientSettings": "contracts",
     "TensorSpec": "contracts",
@@ -112,6 +117,7 @@ _MODULES: Final = {
     "Trees": "contracts.learners",
     "ClientSource": "datasets.sources",
     "ClientPart": "datasets.sources",
+    "new_task": "sdk.tasks.creating",
     "update_task": "sdk.tasks.updating",
     "get_task": "tasks.registry",
     "from_flower": "models.runtime.trainers.flower",

@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.cli.numbers import parse_version, share
 from edgetrain.common.options import flag, option_of
-from edgetrain.common.text.option_groups import INPUT_OPTIONS, NOTATION
+from edgetrain.common.text.option_groups import DESCRIBING, NOTATION
 from edgetrain.datasets.options import MEASURING, PREDICTING, DataOptions
 from edgetrain.server.validation.run_options import OPTIONS, RUN, RunOptions
 
@@ -48,14 +48,9 @@ def with_notation_options(command: Command) -> Command:
     return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in NOTATION}, DataOptions)
 
 
-def with_input_options(command: Command) -> Command:
-    """Do the same with the options that say how recordings are cut."""
-    return _expanded(
-        command,
-        "options",
-        {name: DataOptions.__annotations__[name] for name in INPUT_OPTIONS if name != "labels_from"},
-        DataOptions,
-    )
+def with_describing_options(command: Command) -> Command:
+    """Do the same with the options that describe the data of a new task, or say how its sample is read."""
+    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in DESCRIBING}, DataOptions)
 
 
 def with_measuring_options(command: Command) -> Command:

@@ -25,7 +25,7 @@ from edgetrain.tasks.base import Task, advise_generating
 
 if TYPE_CHECKING:
     from edgetrain.datasets.boxes.annotated_folder import AnnotatedFolder
-    from edgetrain.datasets.opening import Folder
+    from edgetrain.datasets.opening import Folder, FolderOptions
     from edgetrain.datasets.options import DataOptions
     from edgetrain.datasets.public.catalogue import PublicDataset
     from edgetrain.datasets.public.files import PublicFiles
@@ -74,7 +74,7 @@ def open_named_data(
     Raises:
         UsageError: it does not exist, or needs a further option.
     """
-    from edgetrain.datasets.opening import Folder, FolderOptions
+    from edgetrain.datasets.opening import Folder
 
     name, path = ("csv", Path("the DataFrames")) if frames else _find_path(options)
     has_clients = (options.clients, options.client_column, owner) != (None, None, None)
@@ -82,18 +82,39 @@ def open_named_data(
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
     if frames and wants_forecast(options.ahead, task):
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
-    chosen = FolderOptions(
-        format=name,
+    chosen = _make_folder_options(options, name, choose_hold_out(options, seed, task), owner)
+    if name == "coco":
+        chosen = replace(chosen, images=_images_of_coco(path, options))
+    return Folder(path, chosen, frames)
+
+
+def open_sample(sample: Any, format_name: str, options: "DataOptions") -> "Folder":
+    """Open a file, a folder or a DataFrame in a known format, as one owner's data of which nothing is held out."""
+    from edgetrain.datasets.opening import Folder
+    from edgetrain.datasets.samples import OWNER
+    from edgetrain.datasets.tables.frames import is_frame
+
+    options = replace(options, test_share=0)
+    if is_frame(sample):
+        return open_named_data(options, owner=OWNER, frames={OWNER: sample})
+    return Folder(from_home(sample), _make_folder_options(options, format_name, HoldOut(0), OWNER))
+
+
+def _make_folder_options(
+    options: "DataOptions", format_name: str, hold_out: HoldOut, owner: str | None
+) -> "FolderOptions":
+    from edgetrain.datasets.opening import FolderOptions
+
+    return FolderOptions(
+        format=format_name,
         owner=owner,
         clients=options.clients,
-        hold_out=choose_hold_out(options, seed, task),
+        hold_out=hold_out,
         has_share=options.test_share is not None,
         tables=_table_options(options),
         classes=parse_classes(options),
-        images=_images_of_coco(path, options) if name == "coco" else None,
         input_options={one: _format_input(getattr(options, one)) for one in INPUT_OPTIONS if one in options.given()},
     )
-    return Folder(path, chosen, frames)
 
 
 def wants_forecast(ahead: object, task: Task | None) -> bool:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 if TYPE_CHECKING:
+    from edgetrain.contracts import TaskOrigin
     from edgetrain.datasets.growth import Growth
     from edgetrain.datasets.opening import Folder
     from edgetrain.datasets.options import DataOptions
@@ -41,7 +42,8 @@ class TaskRequest:
         file: the file that the task will have.
         folder: its data; None if it is made from options alone.
         options: the data options.
-        classes: those of `--classes`. With them nothing in the task may come from the data, so that private runs can use it.
+        classes: those of `--classes`. With them nothing in the task may come from imported data, so that private runs can use it.
+        sample: set if `folder` is only a sample of the owners' data; its origin, which the task gets.
         model: the value of `--model`.
         seed: that of the import.
         frames: the DataFrames that `folder` stands for, if any.
@@ -52,10 +54,18 @@ class TaskRequest:
     folder: "Folder | None"
     options: "DataOptions"
     classes: tuple[str, ...] = ()
+    sample: "TaskOrigin | None" = None
     model: str | None = None
     seed: int = 0
     frames: Mapping[str, Any] | None = None
     say: Callable[[str], None]
+
+    @property
+    def origin(self) -> "TaskOrigin":
+        """The origin of a task for files with classes: its sample's, or else public if the user has named the classes."""
+        from edgetrain.contracts import TaskOrigin
+
+        return self.sample or TaskOrigin(kind="public" if self.classes else "clients")
 
 
 @dataclass(frozen=True)

@@ -159,12 +159,16 @@ class Folder:
             )
         if not found:
             raise self.without_data(task)
-        if task is None and found[:2] == ["images", "csv"] and not self._lists_files(self.image_files):
+        if task is None and self.has_images_or_tables():
             raise DataFileInvalid(
                 f"{self.path} has both tables and images in folders, and no task says which are the data: expected "
                 f"{option('csv')} or {option('images')}, in Python as in data=edgetrain.DataOptions(images=...)"
             )
         return found[0]
+
+    def has_images_or_tables(self) -> bool:
+        """Return whether there are both images in classes and unrelated tables, so that either may be the data."""
+        return self.formats()[:2] == ["images", "csv"] and not self._lists_files(self.image_files)
 
     def without_data(self, task: Task | None = None) -> DataFileInvalid:
         """Return the error for a folder without any format. It names annotations and archives."""

@@ -14,7 +14,7 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.images.spec import is_like_image
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
 from edgetrain.inputs.tables.dates import START
-from edgetrain.inputs.tables.survey import HAS_NO_NAME, explain_left_out
+from edgetrain.inputs.tables.survey import HAS_NO_NAME, Spread, explain_left_out
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
@@ -161,7 +161,7 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     answer, settings = "layers.Dense(len(labels)),", ""
     if not survey.classes:
         answer = f"layers.Dense(1),\n            {LABEL_RESCALING}"
-        settings = format_label_scale(survey)
+        settings = format_label_scale(survey.numbers)
         names.append("LabelScale")
     # The size of a network for private runs must not show the number of rows, and each further weight would get noise.
     knows_rows = origin.kind == "clients"
@@ -172,7 +172,7 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     else:
         settings += format_private_defaults(_list_local_defaults(network), DpSgd())
         names.append("DpSgd")
-    settings += _format_client_settings(survey, network, knows_rows=knows_rows)
+    settings += _format_client_settings(survey, network, knows_rows=knows_rows and not survey.is_sample)
     hidden = "".join(f'layers.Dense({width}, activation="relu"),\n            ' for width in network.widths)
     if has_fedsgd:
         names.append("FedSgd")
@@ -324,9 +324,9 @@ def format_origin(origin: TaskOrigin) -> str:
     return f"task_origin = TaskOrigin({fields}){remark}"
 
 
-def format_label_scale(survey: TableSurvey) -> str:
+def format_label_scale(numbers: Spread) -> str:
     """Return the source line with the scale of a regression's labels."""
-    mean, deviation = survey.numbers.scale
+    mean, deviation = numbers.scale
     return (
         f"label_scale = LabelScale(mean={mean!r}, deviation={deviation!r})  # the model learns on standardised labels\n"
     )
@@ -377,7 +377,7 @@ def _format_run_defaults(survey: TableSurvey, network: Network, *, has_fedsgd: b
 def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows: bool) -> str:
     """Return the settings of clients. Few examples get several epochs and a strong weight decay, and many get larger batches.
 
-    If the number of rows must not show, each client takes the same number of steps.
+    If the number of rows is unknown or must not show, each client takes the same number of steps.
     """
     client_rows = survey.rows / survey.clients
     batch = min(max(network.batch, 2 ** round(math.log2(client_rows / MAX_STEPS))), LARGEST_BATCH)

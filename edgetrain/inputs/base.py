@@ -147,7 +147,7 @@ class InputKind:
         settings: the class with which a task declares it.
         formats: the files from which it is trained.
         chosen_by: the data options that each choose it for a new task, if an earlier kind reads the same format.
-        proposes: whether a task can be generated from its first format.
+        proposes: whether an import generates a task from its first format.
         is_baseline: whether clients of every version read it. Others need the feature `input_NAME`.
         endings: of its files, in lower case with the dot.
         media_types: of its files in a request.

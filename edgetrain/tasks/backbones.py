@@ -108,18 +108,21 @@ def dinov2(
     return build_network(side, blocks, pooled=pooled)
 
 
-def motion(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0) -> "keras.Model":
+def motion(
+    length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0, clip: bool = True
+) -> "keras.Model":
     """Return a frozen network from a window [length, channels] of a log to a few hundred features for a last layer.
 
     They are statistics, spectra and the responses of random kernels, so nothing was trained and nothing is downloaded. `means` and
-    `deviations` give the rough scale of each channel.
+    `deviations` give the rough scale of each channel. Readings beyond 50 deviations are clipped. If the scale may be far off, as that
+    of a small sample, `clip=False` compresses large readings instead.
 
     For a number at the window's end, `trends` adds features of its last samples, and some of the slopes that are about this large.
     The others are about as large as 1, and `Linear` prefers larger ones if that fits better.
     """
     from edgetrain.tasks.pretrained.motion import build_network
 
-    return build_network(length, means, deviations, trends=trends)
+    return build_network(length, means, deviations, trends=trends, clip=clip)
 
 
 def forecast(windows: "Windows", *, non_negative: bool = False) -> "keras.Model":

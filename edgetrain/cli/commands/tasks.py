@@ -9,7 +9,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.groups import new_group
-from edgetrain.cli.option_tables import with_data_options, with_input_options
+from edgetrain.cli.option_tables import with_data_options, with_describing_options
 from edgetrain.cli.options import CloudName, TaskOrFileArgument
 from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import find_format
@@ -136,12 +136,26 @@ def hash_(
 
 
 @group.command()
-@with_input_options
+@with_describing_options
 def new(
     name: Annotated[
         str, typer.Argument(metavar="NAME", help="The task's name: letters, digits, - and _.", show_default=False)
     ],
     *,
+    sample: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE|DIR",
+            help="A few examples like the owners': a table, a log, arrays, sounds, or images with classes or boxes.",
+            show_default=False,
+        ),
+    ] = None,
+    public: Annotated[
+        bool,
+        typer.Option(
+            "--public", help="Declare that the sample is public or made up, so that private runs accept the task."
+        ),
+    ] = False,
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Output file (default: NAME.py).", show_default=False)
     ] = None,
@@ -166,113 +180,70 @@ def new(
     model: Annotated[
         str | None,
         typer.Option(
-            help=f"For a task {describe_choices()}; from --csv: trees.",
+            help=f"For a task {describe_choices()}; for tables: trees or network.",
             show_default="the one that suits the data",
-        ),
-    ] = None,
-    label_column: Annotated[
-        str | None, typer.Option(metavar="NAME", help="For tables: the column to predict.", show_default=False)
-    ] = None,
-    classes: Annotated[
-        str | None,
-        typer.Option(
-            metavar="A,B,...", help="The classes. A label that is a number has --bounds instead.", show_default=False
-        ),
-    ] = None,
-    bounds: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="NAME=LOW:HIGH",
-            help="The usual range of a column of numbers. Repeat it for each.",
-            show_default=False,
-        ),
-    ] = None,
-    categories: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="NAME=A,B,...", help="The values of a column of words. Repeat it for each.", show_default=False
-        ),
-    ] = None,
-    text_column: Annotated[
-        list[str] | None,
-        typer.Option(metavar="NAME", help="A column of free text. Repeat it for each.", show_default=False),
-    ] = None,
-    missing: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="TEXT",
-            help="Treat this text as a missing value, such as -999. Can be repeated.",
-            show_default=False,
         ),
     ] = None,
     as_json: bool,
 ) -> None:
     """Create the file of a new task.
 
-    The file defines a small working classifier for rows of numbers, for you to edit. With `--label-column` it is a task for tables
-    with these public values, as sites with a privacy budget need it. With `--images` or `--input` it is for data that are only at
-    sites or on devices. Existing files are not overwritten.
+    For data that stay at devices or sites, give a small `--sample`, or describe them by options alone. Without either, the file
+    defines a small working classifier for rows of numbers, for you to edit. Existing files are not overwritten.
     """
     from edgetrain.sdk.documents import NewTaskDocument
-    from edgetrain.sdk.tasks.proposals import propose_without_data
     from edgetrain.tasks.files.new_task import note_hidden_module, write_task
 
-    options = replace(
-        options,
-        label_column=label_column,
-        classes=classes,
-        bounds=bounds,
-        categories=categories,
-        text_column=text_column,
-        missing=missing,
-    )
-    kind, source = _choose_new_kind(kind, options, model, images=images, full=full), None
-    if kind is not None:
-        source = propose_without_data(kind, out or Path(f"{name}.py"), options, model, console.note)
-    file = write_task(name, out, full=full, source=source)
-    note_hidden_module(file, console.note)
-    document = NewTaskDocument(task=name, file=str(file))
+    _check_new_options(kind, options, model, has_sample=sample is not None or public, images=images, full=full)
+    is_generated = any((sample, public, images, kind is not None, model is not None, options.given()))
+    if is_generated:
+        from edgetrain.sdk.tasks.creating import new_task
+
+        given = {option: getattr(options, option) for option in options.given()}
+        kind = "images" if images else kind
+        file = new_task(name, sample=sample, public=public, model=model, input=kind, out=out, progress=console, **given)
+    else:
+        file = write_task(name, out, full=full)
+        note_hidden_module(file, console.note)
     if as_json:
-        console.emit(document)
+        console.emit(NewTaskDocument(task=name, file=str(file)))
         return
     console.result(str(file))
-    if kind not in (None, "tables"):
-        console.note(f"Next: `edgetrain federate --task {shlex.quote(str(file))} --devices N`, or --sites for sites.")
-        return
-    if source is not None:
-        budget = ["--epsilon", "8"] if model is None else []
-        console.note(f"Next: `edgetrain sites invite NAME --task {shlex.join([str(file), '--server', *budget])}`.")
+    task = shlex.quote(str(file))
+    if is_generated:
+        console.note(
+            f"Next: `edgetrain devices enrol {name} --count N --task {task}` for devices, or "
+            f"`edgetrain sites invite NAME --task {task} --server` for a site."
+        )
         return
     console.note(
-        f"The task works without changes. Next: `edgetrain data import --task {shlex.quote(str(file))}`, or add --csv DIR for "
+        f"The task works without changes. Next: `edgetrain data import --task {task}`, or add --csv DIR for "
         "your own data."
     )
 
 
-def _choose_new_kind(
-    kind: str | None, options: DataOptions, model: str | None, *, images: bool, full: bool
-) -> str | None:
-    """Return the kind of input that the options of `tasks new` mean; None for the file with a small classifier."""
+def _check_new_options(
+    kind: str | None, options: DataOptions, model: str | None, *, has_sample: bool, images: bool, full: bool
+) -> None:
+    """Refuse options of `tasks new` that ask for different kinds of task."""
     from edgetrain.inputs.registry import choose_kind
 
-    if kind is not None:
-        if images or full:
-            raise UsageError("--input is given with --images or --full: expected only one of them")
-        return kind
+    if kind is not None and (images or full):
+        raise UsageError("--input is given with --images or --full: expected only one of them")
+    if has_sample and full:
+        raise UsageError("--full is given with --sample or --public: expected only one of them")
+    if has_sample or kind is not None:
+        return
     if images:
         if full or {*options.given()} - {"classes"}:
             raise UsageError(
                 "--images is given with --full or with options for tables: expected only --classes and --model"
             )
-        return "images"
-    if not options.given() and model is None:
-        return None
-    kind = choose_kind("csv", options.given()).name
-    if kind == "tables" and model not in (None, "trees"):
+        return
+    if choose_kind("csv", options.given()).name == "tables" and model not in (None, "trees", "network"):
         raise UsageError("--model chooses a network for images: expected --images, too; or --model trees for tables")
-    if full:
+    if full and (options.given() or model is not None):
         raise UsageError("--full is given with options for tables: expected one of them")
-    return kind
 
 
 @group.command()

@@ -9,18 +9,18 @@ from edgetrain.common.text.names import listed, merge_spellings, plain
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.audio import survey
 from edgetrain.datasets.audio.source import FILES, count_samples
-from edgetrain.datasets.class_layout import find_layout
+from edgetrain.datasets.class_layout import Sorted, find_layout
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.labels.choosing import advise_label_places
 from edgetrain.datasets.proposals import (
     CLASS_METRICS,
-    OF_CLIENTS,
     ONE_STEP_RATE,
     ONE_STEP_ROUNDS,
     format_assignment,
     format_origin,
     quote_text,
 )
+from edgetrain.datasets.samples import list_class_files
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.audio.silence import DEFAULT_SILENCE_DB, find_background
@@ -32,7 +32,7 @@ learner = edgetrain.Linear()  # solves the last layer in one round"""
 
 
 def propose_task(request: TaskRequest) -> Proposal:
-    """Return a task for sound in folders of classes. With `--classes`, nothing in it comes from the recordings.
+    """Return a task for sound in folders of classes. With `--classes`, nothing in it comes from imported recordings.
 
     Raises:
         UsageError: an option is invalid, there are fewer than two classes, or the pretrained weights are not available.
@@ -48,6 +48,8 @@ def propose_task(request: TaskRequest) -> Proposal:
         seconds, highest_hz = survey.choose_window_and_band(sample)
     settings = _make_settings(request, seconds, may_be_private=_may_be_private(request, network))
     below_db, steady = survey.choose_silence_level(settings, events) if events else (DEFAULT_SILENCE_DB, [])
+    if len(files) < len(labels):  # a class that a sample lacks may be steady
+        below_db = min(below_db, DEFAULT_SILENCE_DB)
     edge = survey.choose_edge(settings, sample, below_db) if sample else 0
     if network != SMALL:
         try:
@@ -60,37 +62,46 @@ def propose_task(request: TaskRequest) -> Proposal:
         f"The model is {network}, {describe_network(network)} (use --model {' or '.join(sorted({*networks} - {network}))} to change it).",
         *_explain_silence(below_db, steady, background),
     ]
-    origin = TaskOrigin(kind="public") if request.classes else OF_CLIENTS
-    return Proposal(_write_source(labels, origin, settings, network, highest_hz, below_db, edge), reasons)
+    if request.sample is not None:
+        reasons.append(f"It ignores frequencies above {highest_hz:,} Hz, which the sample or the model lacks.")
+    return Proposal(_write_source(labels, request.origin, settings, network, highest_hz, below_db, edge), reasons)
 
 
 def _may_be_private(request: TaskRequest, network: str) -> bool:
-    """Return whether the task is meant for private runs on imported sound, for which `--classes` is given together with the files.
+    """Return whether the task is meant for private runs: it is from a public sample, or `--classes` is given with an import.
 
     A task without files is for sites and devices, whose privacy budgets count whole recordings, so it keeps its copies and overlap.
     """
-    return bool(request.classes) and (request.folder is not None or network == SMALL)
+    return request.origin.kind == "public" and (request.folder is not None or network == SMALL)
 
 
 def _find_classes(request: TaskRequest) -> tuple[Sequence[str], dict[str, list[Path]], list[str]]:
     """Return the classes, a sample of the training files by their class's plain name, and a sentence on where the classes come from."""
+    if request.sample is not None and request.folder is not None:
+        classes, files, reasons = list_class_files(request.folder, FILES)
+        return classes, _draw_training_files(files), reasons
     if request.classes or request.folder is None:
         if len(request.classes) <= 1:
             raise UsageError("a task for sound needs at least two classes, as in --classes yes,no,background")
         return request.classes, {}, [f"The classes are those of --classes ({listed(request.classes)})."]
     layout = find_layout(request.folder.path, FILES, request.options.clients, options=request.folder.options.labels)
-    labels, files = merge_spellings(one.label for one in layout.files), defaultdict[str, list[Path]](list)
+    labels = merge_spellings(one.label for one in layout.files)
     if len(labels) == 1:
         lack = (
             f"{request.folder.path} has only the class {labels[0]}: expected at least one more folder, such as background; or "
             f"{advise_label_places()}"
         )
         raise UsageError(". ".join([lack, *layout.remarks.sentences()]))
-    for one in layout.files:
+    return labels, _draw_training_files(layout.files), [layout.reason]
+
+
+def _draw_training_files(files: Sequence[Sorted]) -> dict[str, list[Path]]:
+    """Return some of each class's training files, by the class's plain name."""
+    by_class = defaultdict[str, list[Path]](list)
+    for one in files:
         if one.split is not Split.TEST:
-            files[plain(one.label)].append(one.path)
-    sample = {name: survey.sample_files(paths) for name, paths in files.items()}
-    return labels, sample, [layout.reason]
+            by_class[plain(one.label)].append(one.path)
+    return {name: survey.sample_files(paths) for name, paths in by_class.items()}
 
 
 def _make_settings(request: TaskRequest, seconds: float, *, may_be_private: bool) -> Sound:

@@ -8,6 +8,7 @@ from typing import Final
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, merge_spellings
 from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.boxes.propose import propose_detector
 from edgetrain.datasets.class_layout import find_layout
 from edgetrain.datasets.images.class_folders import IMAGE_FILES
 from edgetrain.datasets.images.networks import SMALL_SIDE, choose_pretrained_side
@@ -21,7 +22,9 @@ from edgetrain.datasets.images.task_files import (
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.labels.base import LabelOptions
 from edgetrain.datasets.labels.choosing import advise_label_places
+from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.proposals import OF_CLIENTS
+from edgetrain.datasets.samples import list_class_files
 from edgetrain.datasets.splits import Split
 from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
 from edgetrain.tasks.files.model_file import MODEL
@@ -44,6 +47,8 @@ def propose_task(request: TaskRequest) -> Proposal:
     """Return a classifier for images in folders of classes, or for the request's classes alone."""
     if (folder := request.folder) is None:
         return Proposal(*propose_from_classes(request.classes, request.model, request.say))
+    if request.sample is not None:
+        return _propose_from_sample(request, folder)
     return Proposal(
         *propose_from_folder(
             folder.path,
@@ -54,6 +59,21 @@ def propose_task(request: TaskRequest) -> Proposal:
             options=folder.options.labels,
         )
     )
+
+
+def _propose_from_sample(request: TaskRequest, folder: Folder) -> Proposal:
+    """Return a classifier for images like the sample's, or a detector if they have boxes."""
+    if folder.format() in BOXES:
+        return propose_detector(request, folder)
+    _check_network(request.model)
+    labels, files, reasons = list_class_files(folder, IMAGE_FILES)
+    survey = survey_images(image.path for image in files)
+    network, why = _settle_network(request.model, *choose_network(survey), request.say)
+    pixels = survey.measure_pixel_range()
+    if pixels != USUAL_PIXELS:
+        reasons.append("It takes the usual range of the pixels, {:.6g} to {:.6g}.".format(*pixels))
+    source = _write_source(labels, request.origin, pixels, network, choose_pretrained_side(network))
+    return Proposal(source, [*reasons, *why])
 
 
 def propose_from_folder(

@@ -56,12 +56,12 @@ def fit_horizon(given: object, rate: float) -> tuple[int, float]:
     return ahead, rate if 1 / rate > WEEK else exact  # months have no exact length
 
 
-def choose_lengths(options: DataOptions, rate: float) -> tuple[int, int]:
+def choose_lengths(options: DataOptions, rate: float, *, may_be_private: bool = False) -> tuple[int, int]:
     """Return the window and the hop for labelled logs. Windows for private runs do not overlap, so a sample is in only one."""
     length = count_window(options.window, rate)
     if options.hop is not None:
         return length, count_hop(options.hop, rate)
-    return length, length if options.bounds else length // 2
+    return length, length if may_be_private else length // 2
 
 
 def choose_forecast_window(ahead: int, rate: float, rows: float = math.inf) -> int:

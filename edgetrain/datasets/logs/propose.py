@@ -39,6 +39,7 @@ from edgetrain.datasets.proposals import (
 )
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables
+from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.errors import UsageError
 from edgetrain.inputs.logs.sensors import Sensors
@@ -53,13 +54,16 @@ from edgetrain.inputs.tables.survey import explain_left_out
 
 
 def propose_task(request: TaskRequest) -> Proposal:
-    """Return a task for logs. With `--bounds`, no number in it comes from them.
+    """Return a task for logs. With `--bounds`, no number in it comes from imported logs.
 
     Raises:
         UsageError: an option is missing or invalid, or the logs do not show their clock or their labels.
     """
     options = request.options
-    public = parse_public_values(options)
+    public = None if request.sample else parse_public_values(options)
+    origin = request.sample or OF_CLIENTS
+    if public is not None:
+        origin = TaskOrigin(kind="public", given=public.checksum)
     model = request.model or LINEAR
     _check_options(request, model, public)
     tables = None if request.folder is None else open_new_logs(request.folder)
@@ -68,12 +72,15 @@ def propose_task(request: TaskRequest) -> Proposal:
         clock = replace(clock, rate=fit_horizon(options.ahead, clock.rate)[1])
     if options.window is not None:
         choose_lengths(options, clock.rate)  # a refusal need not wait for the survey
-    survey = _survey_columns(None if tables is None else _hide_clock(tables, clock), options, public)
+    survey = _survey_columns(None if tables is None else _hide_clock(tables, clock), request, public)
     channels, left_out = _choose_channels(
-        tables, survey.columns, [survey.label, *(public.bounds if public else list_texts(options.keep_column))]
+        tables,
+        survey.columns,
+        [survey.label, *survey.declared, *(public.bounds if public else list_texts(options.keep_column))],
     )
     sensors = Sensors(parse_sensors(options.sensors) or ()) if tables is None else tables.sensors
-    settings = _make_settings(options, clock, channels, survey, sensors)
+    cutting = _choose_cutting(options, clock, survey, len(channels), origin)
+    settings = _make_settings(clock, channels, survey, sensors, cutting)
     if tables is not None and settings.is_forecast:
         check_first_series(tables, settings)
     elif tables is not None and public is None:
@@ -81,7 +88,6 @@ def propose_task(request: TaskRequest) -> Proposal:
     if tables is not None and options.label_column is None:
         survey = replace(survey, why_column="by its name" if plain(survey.label) in USUAL else "the last column")
 
-    origin = OF_CLIENTS if public is None else TaskOrigin(kind="public", given=public.checksum)
     label, content, *others = explain_settings(survey, can_learn=public is None, can_keep=public is None)
     others += [f"The column {name} is left out, because {reason}." for name, reason in left_out.items()]
     others += _explain_clock(settings)
@@ -89,8 +95,10 @@ def propose_task(request: TaskRequest) -> Proposal:
         bounds = None if public is None else public.find_bounds(survey.label)
         source = write_forecast_task(settings, origin, non_negative=(bounds or survey.numbers).low >= 0)
         return Proposal(source, [*others, *_explain_forecast(settings)])
-    reasons = [
-        *([tables.label_reason] if tables is not None and tables.label_reason else [label, content]),
+    reasons = [tables.label_reason] if tables is not None and tables.label_reason else [label, content]
+    if survey.is_sample:
+        reasons = [reasons[0], explain_label(survey, request.classes), *explain_columns(survey, channels)]
+    reasons += [
         *others,
         f"An example is a window of {settings.length} samples, and one starts every "
         f"{settings.describe_samples(settings.hop)} (use --hop to change it).",
@@ -119,7 +127,7 @@ def _check_options(request: TaskRequest, model: str, public: PublicValues | None
         if is_given and options.ahead is not None:
             raise UsageError(f"{name} cannot be combined with --ahead, which solves a layer for numbers: leave it out")
     takes_nothing = public is not None or request.folder is None or request.classes
-    if takes_nothing and (public is None or options.rate is None):
+    if takes_nothing and request.sample is None and (public is None or options.rate is None):
         raise UsageError(
             "a task that takes nothing from the logs needs --rate, and --bounds for each channel, as in --rate 50 --bounds ax=-2:2"
         )
@@ -147,8 +155,9 @@ def _find_clock(logs: Logs | None, options: DataOptions, *, is_public: bool) -> 
     return clock
 
 
-def _survey_columns(logs: Logs | None, options: DataOptions, public: PublicValues | None) -> TableSurvey:
+def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValues | None) -> TableSurvey:
     """Return what the logs show about their columns, or what follows from the public values and the columns' names."""
+    options = request.options
     is_forecast = options.ahead is not None
     if logs is None:
         public = cast("PublicValues", public)
@@ -157,12 +166,15 @@ def _survey_columns(logs: Logs | None, options: DataOptions, public: PublicValue
         return derive_survey(public, label, missing=list_texts(options.missing), is_forecast=is_forecast)
     if public is not None:
         return describe_tables(logs, public, is_forecast=is_forecast)
-    if is_forecast:
-        return survey_tables(logs, "numbers", is_forecast=True)
     if logs.label_reason and options.learn == "numbers":
         raise UsageError("--learn numbers needs a column of the logs: expected --label-column with its name")
     learn = "classes" if logs.label_reason else options.learn
-    return survey_tables(logs, Learned(learn).value if learn else None)
+    if is_forecast:
+        learn = "numbers"
+    learned = Learned(learn).value if learn else None
+    if request.sample is not None:
+        return survey_sample(logs, options, learned, is_forecast=is_forecast)
+    return survey_tables(logs, learned, is_forecast=is_forecast)
 
 
 def _hide_clock(logs: Logs, clock: Clock) -> Logs:
@@ -199,28 +211,31 @@ def _show_word(logs: Logs | None, column: str) -> str:
     return ""
 
 
-def _choose_cutting(options: DataOptions, clock: Clock, survey: TableSurvey, channels: int) -> dict[str, Any]:
+def _choose_cutting(
+    options: DataOptions, clock: Clock, survey: TableSurvey, channels: int, origin: TaskOrigin
+) -> dict[str, Any]:
     """Return the fields of `Windows` that say where windows and their labels lie."""
     if options.ahead is None:
-        length, hop = choose_lengths(options, clock.rate)
+        length, hop = choose_lengths(options, clock.rate, may_be_private=origin.kind == "public")
         return {"length": length, "hop": hop, "label_at": "mean" if survey.classes else "end"}
     ahead = fit_horizon(options.ahead, clock.rate)[0]
+    knows_rows = origin.kind == "clients" and not survey.is_sample
     if options.window is not None:
         length = count_window(options.window, clock.rate)
-    elif options.bounds:
+    elif not knows_rows:
         length = choose_forecast_window(ahead, clock.rate)
     else:
         length = choose_forecast_window(ahead, clock.rate, survey.rows / (1 if survey.is_divided else survey.clients))
     if options.hop is not None:
         hop = count_hop(options.hop, clock.rate)
     else:
-        hop = choose_forecast_hop(length, clock.rate, 0 if options.bounds else survey.rows * (channels + 1))
+        hop = choose_forecast_hop(length, clock.rate, survey.rows * (channels + 1) if knows_rows else 0)
     has_calendar = clock.is_dated and 1 / clock.rate < WEEK
     return {"length": length, "hop": hop, "max_gap": length // 2, "ahead": ahead, "has_calendar": has_calendar}
 
 
 def _make_settings(
-    options: DataOptions, clock: Clock, channels: list[Number], survey: TableSurvey, sensors: Sensors
+    clock: Clock, channels: list[Number], survey: TableSurvey, sensors: Sensors, cutting: dict[str, Any]
 ) -> Windows:
     columns = survey.columns
     if not 0 < len(channels) <= limits.MAX_LOG_CHANNELS:
@@ -243,7 +258,7 @@ def _make_settings(
         day_first=clock.day_first,
         sensors=sensors.names,
         sensor_column=sensors.column,
-        **_choose_cutting(options, clock, survey, len(channels)),
+        **cutting,
     )
 
 

@@ -1,27 +1,41 @@
-"""Generate a task for tables: from their rows, from the network of the same name, or from public values alone."""
+"""Generate a task for tables: from their rows or a sample, from the network of the same name, or from public values alone."""
 
 from functools import partial
+from typing import Final
 
 from edgetrain.common.options import flag
+from edgetrain.common.text.brevity import condense
 from edgetrain.contracts import TaskOrigin
+from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.options import DataOptions, Learned
 from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
+from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
 from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
 from edgetrain.datasets.tables.with_trees import propose_from_network
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 
+NETWORK: Final = "network"
+LOOKS_LIKE_LOG: Final = (
+    "The rows look like a log, and this task sees each of them alone. To learn from how the values change, give another "
+    "task name and --window, such as --window 2s, or 1h for a row each minute."
+)
+
 
 def propose_task(request: TaskRequest) -> Proposal:
     """Return a network or trees for tables."""
-    options, has_trees = request.options, chooses_trees(request.model)
+    options = request.options
     if request.folder is None:
-        return Proposal(source_from_bounds(options, request.model))
+        return Proposal(source_from_bounds(options, None if request.model == NETWORK else request.model))
+    if request.sample is not None:
+        return _propose_from_sample(request, request.folder.tables)
+    has_trees = chooses_trees(request.model)
     if has_trees and (derived := propose_from_network(request.file, options.label_column, request.say)) is not None:
         network, source = derived
         return Proposal(source, basis=f"with the columns and labels of {network}")
@@ -39,11 +53,38 @@ def propose_task(request: TaskRequest) -> Proposal:
     tables.forget()
     reasons = explain_settings(survey, can_learn=True, can_keep=True)
     if survey.is_log:
-        reasons.append(
-            "The rows look like a log, and this task sees each of them alone. To learn from how the values change, give another "
-            "task name and --window, such as --window 2s, or 1h for a row each minute."
-        )
+        reasons.append(LOOKS_LIKE_LOG)
     return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
+
+
+def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
+    """Return a task for tables like the sample."""
+    options = request.options
+    model, why = _choose_sample_model(request)
+    has_trees = model == Trees.name
+    survey = survey_sample(tables, options, options.learn and Learned(options.learn).value, has_trees=has_trees)
+    label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
+    content = explain_label(survey, request.classes, is_scaled=not has_trees)
+    reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]
+    if survey.is_log:
+        reasons.append(LOOKS_LIKE_LOG)
+    return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)
+
+
+def _choose_sample_model(request: TaskRequest) -> tuple[str, str]:
+    """Return the model for a sample, and the reason. Trees depend neither on its scales nor on who holds which rows."""
+    if request.model in (NETWORK, Trees.name):
+        return request.model, f"The model is {request.model}, as --model says."
+    if request.model is not None:
+        raise UsageError(f"--model is {request.model!r}: expected {Trees.name} or {NETWORK} for a sample of a table")
+    if request.options.text_column:
+        return NETWORK, "The model is a network, because there is free text."
+    if request.origin.kind == "public":
+        return (
+            NETWORK,
+            "The model is a network, which private runs need. Without noise, --model trees usually learns more.",
+        )
+    return Trees.name, f"The model is boosted trees (use --model {NETWORK} to change it)."
 
 
 def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
@@ -56,7 +97,8 @@ def source_from_bounds(options: DataOptions, model: str | None = None) -> str:
     if public is None or not isinstance(label, str) or not label.strip():
         raise UsageError(
             "a task for tables needs --label-column, and --bounds or --categories for each input, as in --label-column outcome "
-            "--classes no,yes --bounds age=18:90, or --classes and --text-column; one for images needs --images"
+            "--classes no,yes --bounds age=18:90, or --classes and --text-column; one for images needs --images. "
+            "Or give --sample with a small file like the owners'"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
     survey = derive_survey(public, label.strip(), missing=missing)

@@ -10,7 +10,8 @@ import numpy as np
 from edgetrain import limits
 from edgetrain.common.phases import track
 from edgetrain.common.text.answers import in_order, one_spelling
-from edgetrain.common.text.names import plain
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.holdout.neighbours import is_log
@@ -18,7 +19,7 @@ from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import distinct, is_number, read_cell_text
 from edgetrain.inputs.tables.clocks import IS_CLOCK, NAME
-from edgetrain.inputs.tables.columns import Column, Columns, Number
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
 from edgetrain.inputs.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.inputs.tables.survey import (
     HAS_NO_NAME,
@@ -67,12 +68,27 @@ class TableSurvey:
     is_divided: bool = False
     #: Whether the first table looks like the log of a sensor.
     is_log: bool = False
+    #: Whether the tables are only a sample, so that `rows` and `clients` are assumptions.
+    is_sample: bool = False
+    #: Whether the rows have sample weights.
+    is_weighted: bool = False
+    #: The columns that the user has described, and those of the others that have only one value.
+    declared: tuple[str, ...] = ()
+    constant: tuple[str, ...] = ()
 
 
 def survey_tables(
-    tables: Tables, learned: Learned | None = None, *, has_trees: bool = False, is_forecast: bool = False
+    tables: Tables,
+    learned: Learned | None = None,
+    *,
+    has_trees: bool = False,
+    is_forecast: bool = False,
+    declared: Mapping[str, Column] | None = None,
+    min_classes: int = 2,
 ) -> TableSurvey:
     """Read all tables. `learned` says whether the labels are classes or numbers. A forecast's label is also its first input.
+
+    `declared` has the user's encodings of some columns, by their plain names.
 
     Raises:
         DataFileInvalid: a table cannot be read, is useless for training, or does not show what a column is.
@@ -120,7 +136,8 @@ def survey_tables(
         raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
     buckets = choose_buckets(labels.values * len(options.texts))
     max_categories = choose_max_categories(surveys, labels.values, has_trees=has_trees)
-    proposals = {survey.name: _propose_column(survey, buckets, max_categories) for survey in surveys}
+    described = _apply_declared(surveys, declared or {})
+    proposals = {one.name: described.get(one.name) or _propose_column(one, buckets, max_categories) for one in surveys}
     if labels.values >= MIN_COPIED_ROWS:
         proposals |= dict.fromkeys(proposals.keys() - unlike_label, "it is a copy of the label")
     left_out |= {f"{survey.name}'s year": IS_CLOCK for survey in surveys if survey.drops_year}
@@ -131,7 +148,7 @@ def survey_tables(
             raise DataFileInvalid(f"{labels.word}: expected a number to forecast{for_gaps()}")
         proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
-    classes, why = infer_classes(labels, spellings, learned)
+    classes, why = infer_classes(labels, spellings, learned, min_classes)
     return TableSurvey(
         labels.name,
         why_column,
@@ -150,7 +167,28 @@ def survey_tables(
         ),
         is_divided=options.clients is not None,
         is_log=is_logged,
+        is_weighted=table.find(SAMPLE_WEIGHT) not in (None, place, *ignored),
+        declared=tuple(described),
+        constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in described),
     )
+
+
+def _apply_declared(surveys: Sequence[ColumnSurvey], declared: Mapping[str, Column]) -> dict[str, Column]:
+    """Return the declared numbers and categories by their names in the tables, or raise `DataFileInvalid` if cells contradict them."""
+    columns: dict[str, Column] = {}
+    for survey in surveys:
+        column = declared.get(plain(survey.name))
+        if isinstance(column, Number):
+            if survey.word and column.unit not in survey.units:
+                raise DataFileInvalid(f"{survey.word}, but it has --bounds: expected a number{for_gaps()}")
+            decimal, thousands = survey.marks.common
+            columns[survey.name] = replace(column, name=survey.name, decimal=decimal, thousands=thousands)
+        elif isinstance(column, Category):
+            known = Classes(column.values)
+            if others := [word for word in survey.words if known.number_of(word) is None]:
+                raise DataFileInvalid(f"--categories {survey.name} lacks {listed(others)}: expected all its values")
+            columns[survey.name] = replace(column, name=survey.name)
+    return columns
 
 
 def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> Column | str:
@@ -225,12 +263,14 @@ def choose_encoding(
     return Columns(*columns, missing=[*missing])
 
 
-def infer_classes(labels: ColumnSurvey, gaps: set[str], learned: Learned | None) -> tuple[tuple[str, ...], str]:
+def infer_classes(
+    labels: ColumnSurvey, gaps: set[str], learned: Learned | None, min_classes: int = 2
+) -> tuple[tuple[str, ...], str]:
     """Return the classes in order, or none for numbers, and the reason: words are classes, and so are a few whole numbers."""
     texts, has_words = labels.words, labels.numbers.count < labels.values
     are_whole = not has_words and all(float(text).is_integer() for text in texts)
     if learned is None and labels.is_categorical:
-        return infer_classes(labels, gaps, "classes")[0], "its type says so"
+        return infer_classes(labels, gaps, "classes", min_classes)[0], "its type says so"
     count = f"{len(texts):,}" if len(texts) <= REMEMBERED else f"over {REMEMBERED:,}"
     whole = (
         f"it has {count} different whole numbers, {'at most' if len(texts) <= MAX_WHOLE else 'more than'} {MAX_WHOLE}"
@@ -247,7 +287,7 @@ def infer_classes(labels: ColumnSurvey, gaps: set[str], learned: Learned | None)
         return (), why
     if has_words and "NA" in gaps and all(text.isupper() and len(text) <= CODE for text in texts):
         texts.append("NA")
-    if not 1 < len(texts) <= REMEMBERED:
+    if not min_classes <= len(texts) <= REMEMBERED:
         noun = "classes" if len(texts) > 1 else "class"
         raise DataFileInvalid(
             f"{labels.name} has {count} {noun}: expected 2 to {REMEMBERED:,}, or another column with --label-column"

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.application.places import project_dir
@@ -15,12 +14,10 @@ from edgetrain.sdk.documents import BuildDocument
 from edgetrain.sdk.tasks.changes import task_in_use, upload_build
 from edgetrain.server.state.current_task import find_index
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.builtin.detection import OBJECTS_WITHOUT_DATA
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files.memory import forget
 from edgetrain.tasks.registry import find_task_file
-
-#: Room for the objects of an image, if a user names a detector's classes, and no data show how full the images are.
-OBJECTS: Final = 64
 
 
 def build_task(
@@ -51,7 +48,7 @@ def build_task(
         if classes is not None and task.labels == own.labels:  # they are named for the first time
             if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:
                 note(WITHOUT_IMAGES)
-            task = own.with_objects(OBJECTS)
+            task = own.with_objects(OBJECTS_WITHOUT_DATA)
         task = _configure_detector(own, task, parse_classes(DataOptions(classes=classes)), max_objects)
     built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)

@@ -1,6 +1,6 @@
 """Generates a task for users' data, and writes it to a file."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,7 +13,7 @@ from edgetrain.datasets.kinds import Proposal, TaskRequest, load_propose_module
 from edgetrain.datasets.options import DataOptions, detect_format
 from edgetrain.errors import UsageError
 from edgetrain.inputs.base import InputKind
-from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
+from edgetrain.inputs.registry import choose_kind, list_formats
 
 if TYPE_CHECKING:
     from edgetrain.datasets.tables.public_columns import PublicValues
@@ -100,27 +100,6 @@ def open_or_generate_task(
         else:  # the data and the options may contradict it, as they may an existing task
             with open_or_generate_task(path, options, reporter, frames) as task:
                 yield task
-
-
-def propose_without_data(
-    kind_name: str, file: Path, options: DataOptions, model: str | None, say: Callable[[str], None]
-) -> str:
-    """Return the source of a task for a kind of input from options alone, and say the reasons for its settings.
-
-    Raises:
-        UsageError: there is no such kind, or the options do not describe a task.
-    """
-    from edgetrain.datasets.public_values import parse_classes
-
-    kinds = {kind.name: kind for kind in KINDS if kind.proposes}
-    if (kind := kinds.get(kind_name)) is None:
-        raise UsageError(f"--input is {kind_name!r}: expected one of {', '.join(kinds)}")
-    check_kind_options(options, kind, kind.formats[0].name)
-    request = TaskRequest(file=file, folder=None, options=options, classes=parse_classes(options), model=model, say=say)
-    proposal = load_propose_module(kind).propose_task(request)
-    for reason in proposal.reasons:
-        say(reason)
-    return proposal.source
 
 
 def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | None:

@@ -23,6 +23,8 @@ SMALL: Final = "centrenet"
 MOST_OBJECTS: Final = 16
 #: Initial logit of every cell: nearly all cells are not centres, and the first steps need not learn that.
 FIRST_LOGIT: Final = -4.0
+#: Room for the objects of an image, if no import shows how full the images are.
+OBJECTS_WITHOUT_DATA: Final = 64
 
 
 class Detection(Task):

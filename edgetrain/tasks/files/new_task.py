@@ -49,6 +49,17 @@ def write_task(name: str, out: Path | None = None, *, full: bool = False, source
         UsageError: `name` is not an id, the file exists already or has another extension, or it cannot be written.
         TaskInvalid: another task has this name.
     """
+    file = choose_file(name, out)
+    text = Path(starter.__file__).read_text(encoding="utf-8") if full else SHORT
+    text = source or text.replace(PLACE_OF_NAME, f'"{name}"').replace(PLACE_OF_FILE, str(file))
+    if not full and name != file.stem and "\nname = " not in text:
+        text = text.replace("\nlabels =", f'\nname = "{name}"\nlabels =', 1)
+    write_new(file, text)
+    return file
+
+
+def choose_file(name: str, out: Path | None) -> Path:
+    """Return the file for a new task, after the checks of `write_task` that need no writing."""
     try:
         checked_id(name, "the task's name")
     except ValueError as error:
@@ -57,11 +68,6 @@ def write_task(name: str, out: Path | None = None, *, full: bool = False, source
     file = out or Path(f"{name}.py")
     if file.suffix != ".py":
         raise UsageError(f"{file}: expected a file name that ends in .py")
-    text = Path(starter.__file__).read_text(encoding="utf-8") if full else SHORT
-    text = source or text.replace(PLACE_OF_NAME, f'"{name}"').replace(PLACE_OF_FILE, str(file))
-    if not full and name != file.stem:
-        text = text.replace("\nlabels =", f'\nname = "{name}"\nlabels =', 1)
-    write_new(file, text)
     return file
 
 

@@ -13,6 +13,8 @@ from edgetrain.common.array_types import Array
 
 #: Readings are clipped at this many standard deviations, so that a logger's glitch stays within the range of `Linear`.
 MAX_DEVIATIONS: Final = 50.0
+#: Without clipping, readings beyond this many are compressed.
+LINEAR_DEVIATIONS: Final = 3.0
 #: The most samples of a Fourier transform, and its bands. A longer window also gets spectra of means of `POOL` samples.
 FRAME, BANDS, POOL = 128, 12, 8
 #: A channel is correlated with this many that follow it.
@@ -28,12 +30,14 @@ RECENT_PART: Final = 8
 MIN_RECENT: Final = 16
 
 
-def build_network(length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0) -> Model:
+def build_network(
+    length: int, means: Sequence[float], deviations: Sequence[float], *, trends: float = 0, clip: bool = True
+) -> Model:
     """Return the frozen network from [length, channels] to features, which are about as large as 1, or as `trends`."""
     window = Input((length, len(means)))
     # Keras's Normalization would take a deviation below 1e-7 for that number.
     x = (window - np.array(means, np.float32)) / np.array(deviations, np.float32)
-    x = ops.minimum(ops.maximum(x, -MAX_DEVIATIONS), MAX_DEVIATIONS)
+    x = _clip(x, MAX_DEVIATIONS) if clip else _compress(x)
     level = ops.mean(x, 1, keepdims=True)
     change = ops.transpose(x - level, (0, 2, 1))
     parts = [level, *_compute_statistics(change), *_compute_spectra(change), *_apply_kernels(x)]
@@ -44,6 +48,17 @@ def build_network(length: int, means: Sequence[float], deviations: Sequence[floa
     model = Model(window, layers.Concatenate()([layers.Flatten()(part) for part in parts]), name="motion")
     model.trainable = False
     return model
+
+
+def _clip(x: Any, bound: float) -> Any:
+    return ops.minimum(ops.maximum(x, -bound), bound)
+
+
+def _compress(x: Any) -> Any:
+    """Return standardised readings as they are up to `LINEAR_DEVIATIONS`, and on a logarithmic scale beyond."""
+    above = ops.log(ops.maximum(x / LINEAR_DEVIATIONS, 1.0))
+    below = ops.log(ops.maximum(x / -LINEAR_DEVIATIONS, 1.0))
+    return _clip(x, LINEAR_DEVIATIONS) + LINEAR_DEVIATIONS * (above - below)
 
 
 def _compute_statistics(change: Any) -> list[Any]:

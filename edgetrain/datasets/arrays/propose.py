@@ -1,0 +1,146 @@
+"""Generate a task from a sample of arrays."""
+
+from collections import Counter
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.answers import in_order
+from edgetrain.common.text.names import merge_spellings
+from edgetrain.contracts import SAMPLE_WEIGHT, DpSgd
+from edgetrain.datasets.kinds import Proposal, TaskRequest
+from edgetrain.datasets.proposals import (
+    CLASS_METRICS,
+    LABEL_RESCALING,
+    ROUNDS,
+    format_assignment,
+    format_label_scale,
+    format_origin,
+    format_private_defaults,
+    quote_text,
+)
+from edgetrain.datasets.samples import check_whole_labels, choose_classes, explain_classes
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.inputs.arrays.examples import checked_inputs
+from edgetrain.inputs.tables.survey import Spread
+
+#: A longer last axis has pixels or features of one kind, which share a scale.
+MAX_SCALES: Final = 256
+
+
+def propose_task(request: TaskRequest) -> Proposal:
+    """Return a small dense network for the arrays of a sample.
+
+    Raises:
+        UsageError: there is no sample, or its examples do not have one class or one number each.
+    """
+    if request.folder is None or request.sample is None:
+        raise UsageError("a task for arrays needs --sample with an .npz file")
+    if request.model is not None:
+        raise UsageError(f"--model is {request.model!r}, but arrays get a small network: expected no --model")
+    arrays = request.folder.arrays
+    arrays.load()
+    files = {str(path): file for path in arrays.names if len((file := arrays.read(path))["y"])}
+    shape = next(iter(files.values()))["x"].shape[1:] or (1,)
+    for where, file in files.items():
+        if file["y"].size != len(file["y"]):
+            raise DataFileInvalid(
+                f"{where}: y has the shape {list(file['y'].shape)}: expected one class or one number for each example; "
+                "for other labels, write the model yourself (docs/tasks.md#kinds-of-tasks)"
+            )
+    x = np.concatenate([checked_inputs(where, file["x"], shape) for where, file in files.items()])
+    y = np.concatenate([file["y"].ravel() for file in files.values()])
+    classes = _find_classes(y, request)
+    is_weighted = any(SAMPLE_WEIGHT in file for file in files.values())
+    reasons = [
+        explain_classes(classes, request.classes) if classes else "It takes the mean and the deviation of the labels.",
+        f"It takes the shape of an example ({' x '.join(map(str, shape))}), and the means and deviations of its numbers.",
+        "The model is a small dense network. For images or sequences, add convolutions to it.",
+    ]
+    return Proposal(_write_source(x, y, classes, request, is_weighted=is_weighted), reasons)
+
+
+def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
+    """Return the classes, or none for numbers. In an array, a whole number is the position of its class."""
+    has_names = y.dtype.kind in "US"
+    if request.options.learn == "numbers":
+        if has_names or request.classes:
+            raise UsageError(
+                "--learn numbers is given with the names of classes: expected numbers in y, and no --classes"
+            )
+        return ()
+    if has_names:
+        return choose_classes(in_order(merge_spellings(y.astype(str).tolist())), request.classes)
+    is_told = bool(request.classes or request.options.learn)
+    if (y % 1).any() or y.min() < 0:
+        if is_told:
+            raise DataFileInvalid("y has fractions or negative numbers: expected classes from 0, or --learn numbers")
+        return ()
+    counts = Counter(str(int(label)) for label in np.sort(y))
+    if not is_told:
+        check_whole_labels("y", counts)
+    if int(y.max()) >= len(request.classes or counts):
+        raise UsageError(
+            f"y goes up to {int(y.max())}, and classes count from 0: expected --classes with all their names, or --learn numbers"
+        )
+    return choose_classes((), request.classes or [*counts])
+
+
+def _measure_spread(numbers: Array) -> Spread:
+    spread = Spread()
+    spread.add(numbers.astype(np.float64).ravel())
+    return spread
+
+
+def _format_scales(x: Array) -> tuple[str, str]:
+    """Return the assignments of the inputs' means and deviations, and the layer that applies them.
+
+    Each position on the last axis has its own. One that is constant in the sample gets those of all numbers.
+    """
+    columns = x.reshape(-1, x.shape[-1]).T
+    if len(columns) > MAX_SCALES:
+        mean, deviation = _measure_spread(x).scale
+        return f"mean = {mean!r}\ndeviation = {deviation!r}", "Rescaling(1 / deviation, -mean / deviation)"
+    scales = [_measure_spread(column if np.ptp(column) else x).scale for column in columns]
+    means = format_assignment("means", [repr(mean) for mean, _ in scales], "[]")
+    deviations = format_assignment("deviations", [repr(deviation) for _, deviation in scales], "[]")
+    return f"{means}\n{deviations}", "Normalization(mean=means, variance=[deviation**2 for deviation in deviations])"
+
+
+def _write_source(x: Array, y: Array, classes: tuple[str, ...], request: TaskRequest, *, is_weighted: bool) -> str:
+    scales, scaling = _format_scales(x)
+    imports = ["ClientSettings", "DpSgd", "RunDefaults", "Schedule", "TaskOrigin"]
+    stack = [f"layers.Input({x.shape[1:]}),", f"layers.{scaling},"]
+    if x[0].ndim > 1:
+        stack.append("layers.Flatten(),")
+    stack += ['layers.Dense(64, activation="relu"),', "layers.Dense(len(labels)),"]
+    settings = "weighted = True\n" if is_weighted else ""
+    if classes:
+        settings += f"{CLASS_METRICS}\n"
+    else:
+        settings += format_label_scale(_measure_spread(y))
+        imports.append("LabelScale")
+        stack.append(LABEL_RESCALING)
+    settings += format_private_defaults([f"rounds={ROUNDS}"], DpSgd(scaling_rounds=0))
+    layers = "".join(f"            {line}\n" for line in stack)
+    return f'''"""Predicts a label from an array. Generated by Edgetrain; edit it as you like."""
+
+from edgetrain.contracts import {", ".join(sorted(imports))}
+from edgetrain.inputs import Arrays
+
+{format_origin(request.origin)}
+{format_assignment("labels", [*map(quote_text, classes or ("label",))], "()")}
+input_kind = Arrays()
+{scales}
+{settings}client = ClientSettings(steps=50, optimizer="adam", learning_rate=0.005, schedule=Schedule(name="cosine", final=0.1))
+
+
+def model():
+    from keras import Sequential, layers
+
+    return Sequential(
+        [
+{layers}        ]
+    )
+'''

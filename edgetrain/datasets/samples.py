@@ -1,0 +1,68 @@
+"""What all kinds of input do alike with a sample, from which a task is generated for data that stay with their owners."""
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import listed, merge_spellings
+from edgetrain.datasets.class_layout import ClassFiles, Sorted, find_layout
+from edgetrain.datasets.opening import Folder
+from edgetrain.errors import DataFileInvalid, UsageError
+
+#: A sample is read as the data of one client with this name.
+OWNER: Final = "sample"
+
+
+def choose_classes(found: Sequence[str], given: Sequence[str]) -> tuple[str, ...]:
+    """Return the classes of `--classes`, or else those `found` in a sample.
+
+    Raises:
+        UsageError: there are fewer than two, or the sample has one that the option lacks.
+    """
+    known = Classes(given)
+    if given and (others := [name for name in found if known.number_of(name) is None]):
+        raise UsageError(f"--classes lacks {listed(others)}, which the sample has: expected the names of all classes")
+    classes = tuple(given or found)
+    if len(classes) <= 1:
+        shown = f"only the class {classes[0]}" if classes else "no class"
+        raise UsageError(f"the sample has {shown}: expected at least two, or --classes with the names of all")
+    return classes
+
+
+def explain_classes(classes: Sequence[str], given: Sequence[str]) -> str:
+    """Return a sentence on where a task's classes come from, and on those that a sample may lack."""
+    if given:
+        return f"The classes are those of --classes ({listed(classes)})."
+    return (
+        f"It takes the sample's {len(classes)} classes ({listed(classes)}). Examples of other classes will be skipped: "
+        "if there are more, name all with --classes."
+    )
+
+
+def check_whole_labels(name: str, counts: Counter[str]) -> None:
+    """Raise `UsageError` if labels that are whole numbers may as well be measurements, of which a sample shows only a few."""
+    if {*counts} <= {"0", "1"} or min(counts.values()) > 1:
+        return
+    raise UsageError(
+        f"{name} has whole numbers ({listed([*counts])}), and the sample is too small to show whether there are others: "
+        "expected --classes with all of them, or --learn numbers"
+    )
+
+
+def list_class_files(folder: Folder, wanted: ClassFiles) -> tuple[tuple[str, ...], list[Sorted], list[str]]:
+    """Return the classes for a sample of images or sounds, its files, and sentences about both. A single file has no class.
+
+    Raises:
+        UsageError: the files cannot be read, or the classes are unclear.
+    """
+    given = folder.options.classes
+    if folder.path.is_file():
+        if damage := wanted.find_damage(folder.path):
+            raise DataFileInvalid(f"{folder.path} cannot be read: {damage}")
+        classes = choose_classes((), given)
+        return classes, [Sorted(folder.path, OWNER, "", None)], [explain_classes(classes, given)]
+    known = Classes(given) if given else None
+    layout = find_layout(folder.path, wanted, None, OWNER, known, options=folder.options.labels)
+    classes = choose_classes(merge_spellings(file.label for file in layout.files), given)
+    return classes, layout.files, [explain_classes(classes, given), *layout.remarks.sentences()]

@@ -1,0 +1,100 @@
+"""Survey a sample of a table or a log, for a task that also has to fit the rows that the sample lacks (ADR 29)."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from edgetrain.common.text.names import listed, plain
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.public_values import parse_classes, parse_public_values
+from edgetrain.datasets.samples import check_whole_labels, choose_classes, explain_classes
+from edgetrain.datasets.tables.files import Tables
+from edgetrain.datasets.tables.public_columns import list_public_columns
+from edgetrain.datasets.tables.survey import Learned, TableSurvey, survey_tables
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.cells import is_number
+from edgetrain.inputs.tables.columns import TREND, Category, Column, Columns, Date, Number, Text
+
+#: A sample does not show how many rows and clients there are. A network's size and weight decay assume these.
+ASSUMED_ROWS: Final = 4_000
+ASSUMED_CLIENTS: Final = 10
+#: What a task takes from a column of each type.
+TAKEN: Final = {
+    Number: "the mean and the deviation of {}. Values outside the sample's range are learned, too",
+    Category: "the categories of {}. All others count as one unknown category, unless --categories names them",
+    Date: "the form of the dates in {}",
+    Text: "the name of {}, but none of its words",
+}
+
+
+def survey_sample(
+    tables: Tables, options: DataOptions, learned: Learned | None, *, has_trees: bool = False, is_forecast: bool = False
+) -> TableSurvey:
+    """Return a sample's survey, in which `--classes`, `--bounds` and `--categories` replace what the sample shows.
+
+    Raises:
+        UsageError: the sample cannot be read, does not show what is learned, or contradicts the options.
+    """
+    public = parse_public_values(options)
+    declared = {plain(column.name): column for column in list_public_columns(public)} if public else {}
+    given = parse_classes(options)
+    if given and learned == "numbers":
+        raise UsageError("--classes cannot be combined with --learn numbers: expected only one of them")
+    if given:
+        learned = "classes"
+    elif isinstance(declared.get(plain(options.label_column or "")), Number):
+        learned = learned or "numbers"
+    survey = survey_tables(
+        tables, learned, has_trees=has_trees, is_forecast=is_forecast, declared=declared, min_classes=1
+    )
+    bounds = public and public.find_bounds(survey.label)
+    if plain(survey.label) in declared and (survey.classes or not bounds):
+        raise UsageError(f"{survey.label} is the label: expected either --classes, or --bounds with --learn numbers")
+    if survey.classes:
+        if learned is None and all(map(is_number, survey.classes)):
+            check_whole_labels(survey.label, Counter(dict(zip(survey.classes, survey.counts, strict=True))))
+        survey = replace(survey, classes=choose_classes(survey.classes, given))
+    elif bounds:
+        survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
+    known = {*map(plain, (survey.label, *survey.columns.names))}
+    if unused := [column.name for name, column in declared.items() if name not in known]:
+        raise UsageError(
+            f"{unused[0]} has bounds or categories, but is no input of the sample: expected one of {listed(survey.columns.names)}"
+        )
+    columns = Columns(*(_widen(column, survey) for column in survey.columns.columns), missing=survey.columns.missing)
+    return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=(), is_sample=True)
+
+
+def _widen(column: Column, survey: TableSurvey) -> Column:
+    """Return a column that also suits other rows: they may have gaps, later dates, and other values in place of a constant."""
+    if isinstance(column, Text):
+        return column
+    if isinstance(column, Number) and column.name in survey.constant:
+        column = replace(column, deviation=abs(column.mean or 1.0))
+    if isinstance(column, Date) and TREND in column.parts:
+        column = replace(column, deviation=max(column.deviation, 1.0))
+    return replace(column, gaps=True)
+
+
+def explain_label(survey: TableSurvey, given: Sequence[str], *, is_scaled: bool = True) -> str:
+    """Return a sentence on what a task takes from a sample's labels. `given` are the names of `--classes`."""
+    if survey.classes:
+        return explain_classes(survey.classes, given)
+    scale = ", and takes their mean and deviation" if is_scaled else ""
+    return f"It learns the labels as numbers{scale} (use --classes to change it)."
+
+
+def explain_columns(survey: TableSurvey, columns: Sequence[Column]) -> list[str]:
+    """Return sentences on what a task takes from these columns of a sample."""
+    reasons = []
+    for kind, taken in TAKEN.items():
+        names = [one.name for one in columns if isinstance(one, kind) and one.name not in survey.declared]
+        if names:
+            named = names[0] if len(names) == 1 else f"{len(names):,} columns ({listed(names)})"
+            reasons.append(f"It takes {taken.format(named)}.")
+    if constant := [one.name for one in columns if one.name in survey.constant]:
+        reasons.append(
+            f"The sample has only one value in {listed(constant)}. If such a column names the owner, use --ignore-column."
+        )
+    return reasons

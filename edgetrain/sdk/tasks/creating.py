@@ -1,0 +1,125 @@
+"""Write the file of a new task without an import: from a sample, or from options alone."""
+
+import os
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from edgetrain.common.options import flag
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.option_groups import DESCRIBING, NEEDING_SAMPLE
+from edgetrain.common.text.paths import from_home
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.formats import check_kind_options
+from edgetrain.datasets.from_options import open_sample
+from edgetrain.datasets.kinds import TaskRequest, load_propose_module
+from edgetrain.datasets.opening import open_folder
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.public_values import parse_classes
+from edgetrain.datasets.tables.frames import is_frame
+from edgetrain.errors import UsageError
+from edgetrain.inputs.arrays.spec import ARRAYS
+from edgetrain.inputs.base import InputKind
+from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
+from edgetrain.tasks.files.new_task import choose_file, note_hidden_module, write_task
+
+
+def new_task(
+    name: str,
+    *,
+    sample: Any = None,
+    public: bool = False,
+    model: str | None = None,
+    input: str | None = None,  # noqa: A002 (as the command's option)
+    out: str | os.PathLike[str] | None = None,
+    progress: bool | Reporter = True,
+    **options: Any,
+) -> Path:
+    """Write a task for data that stay at devices or sites, as `edgetrain tasks new` does, and return its file.
+
+    Args:
+        name: The task's name.
+        sample: A small file, folder or DataFrame with examples like the owners'. Without one, the options describe the data.
+        public: Declare that the sample is public or made up, so that private runs accept the task.
+        model: The model, if not the one that suits the data. For tables it is "trees" or "network".
+        input: The kind of input, such as "audio", if no sample shows it.
+        out: The file to write, if not `NAME.py`.
+        progress: Whether to say what goes into the task.
+        **options: The command's data options, such as `label_column`, `classes` or `window`.
+
+    Raises:
+        UsageError: the sample cannot be read, an option does not fit it, or the file exists.
+
+    Examples:
+        >>> edgetrain.new_task("pumps", sample="pump.csv", label_column="state")  # doctest: +SKIP
+    """
+    if unknown := [one for one in options if one not in DESCRIBING]:
+        raise UsageError(f"{unknown[0]} is no option of a new task: expected one of {', '.join(DESCRIBING)}")
+    note = choose_reporter(progress).note
+    file = choose_file(name, None if out is None else from_home(out))
+    given = DataOptions(**options)
+    request = TaskRequest(
+        file=file.with_stem(name), folder=None, options=given, classes=parse_classes(given), model=model, say=note
+    )
+    if sample is None:
+        kind = _choose_kind_without_sample(input, given, public=public)
+    else:
+        kind, format_name = _choose_kind_of_sample(sample, input, given)
+        origin = TaskOrigin(kind="public" if public else "clients")
+        request = replace(request, folder=open_sample(sample, format_name, given), sample=origin)
+    proposal = load_propose_module(kind).propose_task(request)
+    write_task(name, file, source=proposal.source)
+    if sample is not None:
+        note(f"Generated {file} from the sample:")
+    for reason in proposal.reasons:
+        note(reason if sample is None else f"- {reason}")
+    if sample is not None:
+        note(_describe_privacy(public=public))
+    note_hidden_module(file, note)
+    return file
+
+
+def _describe_privacy(*, public: bool) -> str:
+    seen = "The sample stays here, but every device and site can read these values."
+    if public:
+        return f"{seen} You have declared it public or made up, so private runs accept the task, and do not protect the sample."
+    return f"{seen} Private runs refuse the task, unless --public declares the sample public or made up."
+
+
+def _get_named_kind(name: str) -> InputKind:
+    kinds = {kind.name: kind for kind in KINDS}
+    if name not in kinds:
+        raise UsageError(f"--input is {name!r}: expected one of {', '.join(kinds)}")
+    return kinds[name]
+
+
+def _choose_kind_without_sample(name: str | None, options: DataOptions, *, public: bool) -> InputKind:
+    """Return the kind of input of a task from options alone, or raise `UsageError` for an option without effect."""
+    needing = ["public"] if public else [one for one in options.given() if one in NEEDING_SAMPLE]
+    if needing:
+        raise UsageError(f"{flag(needing[0])} is about a sample: expected --sample with a small file or folder, too")
+    kind = choose_kind("csv", options.given()) if name is None else _get_named_kind(name)
+    check_kind_options(options, kind, kind.formats[0].name)
+    return kind
+
+
+def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) -> tuple[InputKind, str]:
+    """Return a sample's kind of input and its format, or raise `UsageError` if the options do not fit them."""
+    if not is_frame(sample) and not isinstance(sample, str | os.PathLike):
+        raise UsageError(f"the sample is of type {type(sample).__name__}: expected a file, a folder or a DataFrame")
+    formats = ["csv"]
+    if not is_frame(sample):
+        folder = open_folder(from_home(sample))
+        formats = folder.formats() or [folder.format()]
+        if name is None and folder.has_images_or_tables():
+            raise UsageError(f"{folder.path} has both tables and images: expected --input images or --input tables")
+    contents = list_formats()[formats[0]].contents
+    kind = choose_kind(formats[0], options.given()) if name is None else _get_named_kind(name)
+    usable = [one.name for one in kind.formats if not one.names_clients]
+    if (found := next((one for one in formats if one in usable), None)) is None:
+        expected = "files as a device or a site has them" if name is None else f"{kind.noun}, or another --input"
+        raise UsageError(f"the sample has {contents}: expected {expected}")
+    if kind is ARRAYS:  # an import of arrays generates no task, and so lacks these options
+        options = replace(options, classes=None, learn=None)
+    check_kind_options(options, kind, found)
+    return kind, found
