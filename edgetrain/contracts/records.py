@@ -19,6 +19,8 @@ from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.training_settings import ClientSettings, RunDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
 
+ComparedAt = Literal["devices", "sites", "nowhere"]
+
 
 class RunPromotion(Contract):
     """The outcome of a run's `promote`. It says whether the model went live, and why."""
@@ -34,10 +36,12 @@ class RunPromotion(Contract):
     obstacle: Literal["needs_person", "failed"] | None = optional(
         "Why the version was not promoted, if it was not found to be worse."
     )
+    cause: str | None = optional("Why devices or sites have not measured a version. Only administrators get it.")
 
     def words(self, version: int | None) -> str:
-        """Describe the decision in one sentence, without a full stop."""
-        return f"version {version} was {'promoted' if self.is_promoted else 'not promoted'}: {self.why}"
+        """Describe the decision without a final full stop."""
+        cause = "" if self.cause is None else f". The evaluation has failed: {self.cause.removesuffix('.')}"
+        return f"version {version} was {'promoted' if self.is_promoted else 'not promoted'}: {self.why}{cause}"
 
 
 class RowResult(Contract):
@@ -124,6 +128,7 @@ class RunRecord(Contract):
     examples: int | None = optional()
     #: True if the run asks its devices for metrics (`RunInput.asks_devices`).
     devices_report: bool = Field(default=False, exclude_if=lambda asks: not asks)
+    compared_at: ComparedAt | None = optional("With `promote`: where its version is judged, if not in the cloud.")
     base_result: PublishedResult | None = optional(
         "Without rounds: the result with which the measured version was published."
     )

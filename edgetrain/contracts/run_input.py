@@ -200,7 +200,7 @@ class RunInput(Contract):
     promote: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="Serve the result if it is no worse than the live version on the test set (docs/predictions.md#endpoints).",
+        description="Serve the result if it is no worse than the live version (docs/predictions.md#endpoints).",
     )
     accept_interface_change: bool | None = optional(
         "Whether the result may go live with another interface. Default: unless it would refuse input that the live version answers."

@@ -155,6 +155,7 @@ class PublishedModel(Contract):
     manifest_key: str
     promote: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     metrics: dict[str, float] | None = optional("What a run without rounds has measured.")
+    evaluation: dict[str, Any] | None = optional("The input of a run without rounds that PromoteResult needs first.")
 
 
 class PromoteResultRequest(Contract):
@@ -163,6 +164,7 @@ class PromoteResultRequest(Contract):
     run_id: Identifier
     version: int
     error: str | None = optional()
+    failed_evaluation: dict[str, str | None] | None = optional("The `Error` and any `Cause` of MeasureVersion.")
 
 
 class FailRunRequest(Contract):

@@ -53,6 +53,7 @@ from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.get_site_work import get_site_work
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.comparison.evidence import read_live_terms
 from edgetrain.server.live_comparison import fetch_files
 from edgetrain.server.rounds.aggregate_tile import aggregate_tile
 from edgetrain.server.rounds.close_round import close_round
@@ -72,6 +73,7 @@ from edgetrain.server.state.central.promotions import Promotions
 from edgetrain.server.state.fleet.devices import DynamoDevices
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import DynamoTickets
+from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_context import site_store
 from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.base import read_record, write_record
@@ -353,6 +355,9 @@ def promote(watched: Watched) -> None:
         row = watched.stores.state_table.run(RUN)
         twice(watched, "PromoteResult", partial(promote_result, watched.stores, promotions, request))
         watched.stores.state_table.change_run(RUN, lambda _: row)
+    with watched.calls.of("PromoteResult"):  # what a comparison on devices reads besides
+        find_live_version(watched.stores.models, watched.stores.devices, "never-promoted")
+        read_live_terms(watched.stores, read_manifest(watched.stores.models, "toy", request.version))
 
 
 def measure_as_detector(watched: Watched) -> None:

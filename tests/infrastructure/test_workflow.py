@@ -49,7 +49,9 @@ NEXT = {
     "AskForMetrics": "CollectMetrics",
     "CollectMetrics": "PublishModel",
     "PublishModel": "Promote?",
-    "PromoteResult": "WriteReport",
+    "PromoteResult": "EvaluationWanted?",
+    "MeasureVersion": "PromoteResult",
+    "GiveUpComparison": "WriteReport",
     "GiveUpPromotion": "WriteReport",
     "FailRun": "WriteReport",
     "WriteReport": "Published?",
@@ -72,6 +74,8 @@ OF_LAMBDA = [
 THROTTLED = ["Lambda.TooManyRequestsException"]
 #: Task without a heartbeat -> the state that it otherwise equals.
 VARIANTS = {"InviteSites": "InviteDevices"}
+GIVING_UP = {"GiveUpPromotion": "PromoteResult", "GiveUpComparison": "PromoteResult"}
+NESTED = {"HandOver", "MeasureVersion"}
 LOST = ["Lambda.Unknown", "Runtime.ExitError"]
 
 
@@ -151,10 +155,10 @@ def test_only_step_functions_own_errors_hand_over_again(machine: dict[str, Any])
 
 
 def test_every_task_calls_the_function_of_its_name(played: dict[str, dict[str, Any]]) -> None:
-    tasks = {name: state for name, state in played.items() if state["Type"] == "Task" and name != "HandOver"}
-    assert set(tasks) == {*TASKS, *OF_SITES, *VARIANTS, "GiveUpPromotion"}
+    tasks = {name: state for name, state in played.items() if state["Type"] == "Task" and name not in NESTED}
+    assert set(tasks) == {*TASKS, *OF_SITES, *VARIANTS, *GIVING_UP}
     for name, task in tasks.items():
-        function = (OF_SITES | VARIANTS | {"GiveUpPromotion": "PromoteResult"}).get(name, name)
+        function = (OF_SITES | VARIANTS | GIVING_UP).get(name, name)
         waits = ".waitForTaskToken" if function == "InviteDevices" else ""
         assert task["Resource"] == f"arn:${{AWS::Partition}}:states:::lambda:invoke{waits}"
         assert task["Parameters"]["FunctionName"] == f"${{{function}Function.Arn}}"
@@ -169,7 +173,7 @@ def test_a_request_has_the_fields_of_its_contract(played: dict[str, dict[str, An
     _, request = TASKS[state]
     fields = {field for field, _ in paths(played[state]["Parameters"]["Payload"])}
     # Including fields with a default: a state that omits one would pass all other checks.
-    of_other_states = {"error"} if state == "PromoteResult" else {"is_last"}
+    of_other_states = {"error", "failed_evaluation"} if state == "PromoteResult" else {"is_last"}
     assert fields == set(request.model_fields) - of_other_states >= required(request)
 
 
@@ -178,6 +182,8 @@ def test_a_run_outlives_a_failed_promotion(played: dict[str, dict[str, Any]]) ->
     assert catch == {"ErrorEquals": ["States.ALL"], "ResultPath": "$.caught", "Next": "GiveUpPromotion"}
     given = dict(paths(played["GiveUpPromotion"]["Parameters"]["Payload"]))
     assert given == {"run_id": "$.run_id", "version": "$.version", "error": "$.caught.Error"}
+    assert played["MeasureVersion"]["Catch"] == [{**catch, "Next": "GiveUpComparison"}]
+    assert played["GiveUpComparison"]["Catch"] == [catch]
 
 
 @pytest.mark.parametrize("state", OF_SITES)
@@ -383,6 +389,8 @@ def test_a_failure_anywhere_is_recorded_and_ends_the_execution(machine: dict[str
             "WriteReport",
             "AskForMetrics",
             "PromoteResult",
+            "MeasureVersion",
+            "GiveUpComparison",
         }:
             assert state["Catch"] == [{"ErrorEquals": ["States.ALL"], "Next": "FailRun"}], name
     assert machine["States"]["RunFailed"] == {"Type": "Fail", "ErrorPath": "$.error", "CausePath": "$.cause"}

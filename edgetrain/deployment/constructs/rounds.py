@@ -240,8 +240,8 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             data=Objects(reads=(DATA_INDEX, TEST_DATA)),
             models=Objects(reads=(MODELS,), writes=(SERVED,)),
-            runs=Objects(reads=(RUN,)),
-            state_table=(RUN_ROWS,),
+            runs=Objects(reads=(RUN, EVALUATED, REPORTED)),
+            state_table=(RUN_ROWS, READS_ROLLOUTS),
         ),
         memory_mb=ONE_VCPU_MB,
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,

@@ -285,21 +285,24 @@ class TrainingWorkflow(Construct):
     def _hand_over(self) -> sfn.CustomState:
         """Let a new execution run the next rounds, and pass on the run's position afterwards. So no history becomes too long, and the
         first execution's status is the run's (docs/adr/0015).
+        """
+        given = {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"}
+        return self._nest_execution("HandOver", {"Input": given}, {"OutputPath": "$.Output"})
+
+    def _nest_execution(self, name: str, parameters: dict[str, Any], paths: dict[str, str]) -> sfn.CustomState:
+        """Create a state that starts another execution of this state machine, and waits for it.
 
         The state machine reads its own ARN from the context, because a reference to itself would be circular. This is a `CustomState`,
         because the CDK's own task requires a state machine that already exists.
         """
         state = sfn.CustomState(
             self,
-            "HandOver",
+            name,
             state_json={
                 "Type": "Task",
                 "Resource": f"arn:{Aws.PARTITION}:states:::states:startExecution.sync:2",
-                "Parameters": {
-                    "StateMachineArn.$": "$$.StateMachine.Id",
-                    "Input": {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"},
-                },
-                "OutputPath": "$.Output",
+                "Parameters": {"StateMachineArn.$": "$$.StateMachine.Id", **parameters},
+                **paths,
             },
         )
         for retry in HAND_OVER_RETRIERS:
@@ -307,13 +310,24 @@ class TrainingWorkflow(Construct):
         return state
 
     def _promote(self, report: sfn.IChainable, fail: sfn.IChainable) -> sfn.Choice:
-        """Promote the version if the run asks for it. If that fails, the run records the error and still succeeds."""
+        """Promote the version if the run asks for it. If that fails, the run records the error and still succeeds.
+
+        Devices and sites measure versions in runs without rounds, which PromoteResult asks for one by one.
+        """
         request = {"run_id": "$.run_id", "version": "$.version"}
         promote = create_invoke_state(self, "PromoteResult", self._functions.promote_result, request)
         give_up = create_invoke_state(
             self, "GiveUpPromotion", self._functions.promote_result, {**request, "error": "$.caught.Error"}
         )
-        promote.add_catch(give_up, errors=[sfn.Errors.ALL], result_path="$.caught").next(report)
+        measure = self._nest_execution("MeasureVersion", {"Input.$": "$.evaluation"}, {"ResultPath": "$.measured"})
+        unmeasured = create_invoke_state(
+            self, "GiveUpComparison", self._functions.promote_result, {**request, "failed_evaluation": "$.caught"}
+        )
+        measure.add_catch(unmeasured, errors=[sfn.Errors.ALL], result_path="$.caught")
+        wanted = sfn.Choice(self, "EvaluationWanted?")
+        wanted.when(sfn.Condition.is_present("$.evaluation"), measure.next(promote)).otherwise(report)
+        promote.add_catch(give_up, errors=[sfn.Errors.ALL], result_path="$.caught").next(wanted)
+        unmeasured.add_catch(give_up, errors=[sfn.Errors.ALL], result_path="$.caught").next(report)
         give_up.add_catch(fail, errors=[sfn.Errors.ALL]).next(report)
         return sfn.Choice(self, "Promote?").when(sfn.Condition.is_present("$.promote"), promote).otherwise(report)
 

@@ -1,4 +1,4 @@
-"""Decide whether a schedule may release a version without a person (ADR 88).
+"""Decide whether a version may go live without a person (ADR 88).
 
 Today's test examples share the faults of today's training data, so winning on them is not enough.
 """
@@ -29,7 +29,7 @@ MIN_LOST_DEVIATIONS: Final = 3
 
 @dataclass(frozen=True)
 class Candidate:
-    """What is known about a schedule's new version."""
+    """What is known about a new version."""
 
     own: Yardstick
     #: The result of `decide_promotion`, on today's examples.

@@ -70,10 +70,11 @@ def announce_change(
 ) -> dict[str, Any]:
     """Name the change of interface that a run or a training with this input would bring. Return the input with `confirm`'s answer."""
     task, models, answer = given["task"], federation.models, given.get("accept_interface_change")
-    if (live := find_live(models, task)) is None or (index := find_index(federation.data, task)) is None:
+    if (live := find_live(models, task)) is None:
         return {**given}
     if models.find(keys.program_pointer(task)) is None:  # a built-in task needs no program for central training
         return {**given}
+    index = find_index(federation.data, task) or DataIndex.without_data(task)
     if (change := find_change(models.get, read_program(models, index)[1], live)) is None:
         return {**given}
     note(change.summary)

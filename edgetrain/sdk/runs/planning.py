@@ -63,7 +63,8 @@ def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tupl
     wanted = parse_input(dict(run_input))
     if wanted.is_evaluation or _exists(federation, wanted.run_id):
         return ()
-    if wanted.base_version is None and not may_have_notes(federation.models, wanted):
+    may_ask_owners = wanted.promote and wanted.devices
+    if wanted.base_version is None and not may_ask_owners and not may_have_notes(federation.models, wanted):
         return ()
     context = StoredContext(federation, federation.outputs.memory, asks_keeper=False)
     checked = check_as_caller(check_run, context, run_input)

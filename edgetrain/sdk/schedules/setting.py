@@ -23,7 +23,7 @@ from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.schedules.acting import connect_schedules
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.tasks.task_files import check_changes, prepare_job
-from edgetrain.server.operations.schedules import budgets, places
+from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.attention import update_attention
 from edgetrain.server.operations.schedules.planning import choose_base
 from edgetrain.server.state.current_task import find_current_spec, read_index
@@ -31,6 +31,7 @@ from edgetrain.server.state.fleet.monitoring import MonitoringStore
 from edgetrain.server.state.live_version import find_live_version
 from edgetrain.server.state.run_context import StoredContext, site_store
 from edgetrain.server.state.schedules import allow_rollouts, summarise_schedule
+from edgetrain.server.validation import places
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import parse_as
 from edgetrain.server.validation.run import CheckedRun, check_run
@@ -211,12 +212,12 @@ def _describe_attempts(session: Session, checked: CheckedRun) -> list[str]:
         said.append("Each attempt measures the live version with noise, which takes from the sites' own budgets.")
     if run.is_evaluation:
         base = checked.base
-        if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, sites)):
+        if base and is_private(base) and (why := places.explain_unmeasurable(base, run, checked.index, sites.site)):
             raise UsageError(why)
         return said
     if spec.learner is not None and run.base_version is None:
         said.append(f"The learner {spec.learner.name} starts anew in each attempt, on all data.")
-    if (place := places.choose_place(run, checked.index, spec, sites)) is None:
+    if (place := places.choose_place(run, checked.index, spec, sites.site)) is None:
         said.append(f"Only you can replace the live version, because {places.explain_missing_place(run)}.")
     else:
         said.append(f"Each version is compared with the live one {places.WORDS[place]}.")

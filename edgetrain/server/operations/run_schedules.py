@@ -18,9 +18,9 @@ from edgetrain.server.operations.schedules.comparing import compare_with_live, f
 from edgetrain.server.operations.schedules.fates import follow_release, pause_after_rejection
 from edgetrain.server.operations.schedules.planning import make_attempt, plan_attempt
 from edgetrain.server.operations.schedules.releasing import is_served, promote_version, roll_out_version
-from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores, read_manifest
+from edgetrain.server.operations.schedules.services import CentralServices, Services, Stores
 from edgetrain.server.operations.schedules.training import follow_run, follow_training
-from edgetrain.server.state.live_version import find_live_version
+from edgetrain.server.state.live_version import find_live_version, read_manifest
 
 ALLOWANCE: Final = Allowance(processor_seconds=10, seconds=35)
 #: For one task's attempts that an earlier release has stored without totals.

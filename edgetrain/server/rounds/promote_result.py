@@ -13,14 +13,19 @@ from edgetrain.contracts import (
     ServedPointer,
     TaskSpec,
 )
+from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
-from edgetrain.models.evaluation.comparison import decide_promotion, warn_beside_verdict
+from edgetrain.models.evaluation.comparison import Decision, decide_promotion, warn_beside_verdict
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.inference.versions import list_needed_files
+from edgetrain.server.comparison.measuring import Evaluation
 from edgetrain.server.live_comparison import fetch_files, measure_both
+from edgetrain.server.rounds.compare_at_owners import compare_at_owners
 from edgetrain.server.rounds.shared import RoundStores, read_run_index, read_test_set
+from edgetrain.server.state.causes import failure_of
 from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.storage.base import parse_record, read_record
@@ -29,6 +34,7 @@ from edgetrain.storage.base import parse_record, read_record
 def promote_result(stores: RoundStores, promotions: Promotions, request: PromoteResultRequest) -> PublishedModel:
     """Promote the version or not, and end the run with the reason in its row. A decision is made only once.
 
+    If devices or sites have to measure a version first, the reply has that `evaluation`, and the state machine calls again after it.
     If `request.error` is set, an earlier call has failed permanently, and this one only records that.
 
     Raises:
@@ -36,13 +42,16 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     """
     run, version = read_run_record(stores.runs, request.run_id), request.version
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
+    published = PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
     def is_undecided(row: RunRow) -> bool:
         return row.model_version == version and row.promotion is None
 
     if is_undecided(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
-        promotion = _promote_if_good_enough(stores, promotions, run, manifest, request.error)
+        promotion = _promote_if_good_enough(stores, promotions, run, manifest, request)
+        if isinstance(promotion, Evaluation):
+            return published.model_copy(update={"evaluation": {**promotion.input, "run_id": promotion.run_id}})
         if promotion.is_promoted:
             remarks = {"audience": describe_api_audience(manifest), "warning": warn_beside_verdict(manifest)}
             promotion = promotion.model_copy(update=remarks)
@@ -50,22 +59,22 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
         stores.state_table.change_run(
             run.run_id, lambda row: row.model_copy(update=ended) if is_undecided(row) else row
         )
-    return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
+    return published
 
 
 def _promote_if_good_enough(
-    stores: RoundStores, promotions: Promotions, run: RunRecord, manifest: Manifest, error: str | None
-) -> RunPromotion:
-    """Promote the version if it is good enough and there was no earlier `error`. Return whether it is the live version now, and why."""
+    stores: RoundStores, promotions: Promotions, run: RunRecord, manifest: Manifest, request: PromoteResultRequest
+) -> RunPromotion | Evaluation:
+    """Promote the version if it is good enough and there was no earlier error. Return the outcome, or the evaluation that it needs."""
     before = promotions.standing(run.task)
     pointer = None if before is None else parse_record(before.encode(), keys.served_pointer(run.task), ServedPointer)
     if pointer is not None and pointer.version == manifest.version:
         return RunPromotion(is_promoted=True, why="it was already promoted")
-    if error is not None:
-        why = f"the promotion failed with {error}: see the log of the function PromoteResult"
+    if request.error is not None:
+        why = f"the promotion failed with {request.error}: see the log of the function PromoteResult"
         return RunPromotion(is_promoted=False, why=why, obstacle="failed")
-    promotion = _judge_version(stores, run, manifest, find_live(stores.models, run.task))
-    if promotion.is_promoted:
+    promotion = _judge_version(stores, run, manifest, request.failed_evaluation)
+    if isinstance(promotion, RunPromotion) and promotion.is_promoted:
         try:
             promotions.point(manifest, stores.models, before)
         except PromotionFailed as failure:
@@ -73,23 +82,63 @@ def _promote_if_good_enough(
     return promotion
 
 
-def _judge_version(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> RunPromotion:
-    """Return whether the version may replace the live version, and why. If the two cannot be compared, a person has to decide."""
+def _judge_version(
+    stores: RoundStores, run: RunRecord, manifest: Manifest, failure: dict[str, str | None] | None
+) -> RunPromotion | Evaluation:
+    """Return whether the version may replace the live version, and why; or the evaluation that it needs first."""
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
     with fetch_files(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:
             return RunPromotion(is_promoted=False, why=str(error), obstacle="failed")
-        spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+    live = _find_replaced(stores, run)
+    change = find_change(stores.models.get, manifest, live)
+    decision: Decision | Evaluation
+    if run.compared_at is None:
+        decision = _compare_in_cloud(stores, run, manifest, live, change, deadline)
+    else:
+        decision = compare_at_owners(stores, run, manifest, live, has_failed=failure is not None)
+    if isinstance(decision, Evaluation):
+        return decision
+    cause = None
+    if failure is not None and decision.needs_person:
+        name = failure.get("Error") or ""
+        cause = failure_of(name, failure.get("Cause") or name).cause
+    return RunPromotion(
+        is_promoted=decision.is_good_enough,
+        why=decision.explain(run.task, manifest.version),
+        interface_change=change,
+        obstacle="needs_person" if decision.needs_person else None,
+        cause=cause,
+    )
+
+
+def _find_replaced(stores: RoundStores, run: RunRecord) -> Manifest | None:
+    """Return the live version. For a comparison at the owners, one that was only rolled out to all devices counts, too."""
+    if run.compared_at is None:
+        return find_live(stores.models, run.task)
+    version = find_live_version(stores.models, stores.devices, run.task)
+    return None if version is None else read_manifest(stores.models, run.task, version)
+
+
+def _compare_in_cloud(
+    stores: RoundStores,
+    run: RunRecord,
+    manifest: Manifest,
+    live: Manifest | None,
+    change: InterfaceChange | None,
+    deadline: float,
+) -> Decision:
+    """Measure both versions on the run's imported test set, and decide."""
+    spec = read_record(stores.models, keys.model_file(run.task, manifest.version, keys.SPEC_FILE), TaskSpec)
     index = read_run_index(stores, run)
     metrics, of_live = measure_both(stores.models, manifest, live, read_test_set(stores, index.test), index, deadline)
     in_verdict = index.list_caveats(run.input.base_version)
     caveats = of_live.caveats
     if not run.is_protected:
         caveats += tuple(one for one in index.earlier_caveats if one not in in_verdict)
-    change = find_change(stores.models.get, manifest, live)
-    decision = decide_promotion(
+    return decide_promotion(
         spec.metrics[0],
         manifest.metrics | metrics,
         live,
@@ -98,11 +147,4 @@ def _judge_version(stores: RoundStores, run: RunRecord, manifest: Manifest, live
         caveats,
         change=change,
         is_accepted=run.input.accept_interface_change,
-    )
-    why = decision.explain(run.task, manifest.version)
-    return RunPromotion(
-        is_promoted=decision.is_good_enough,
-        why=why,
-        interface_change=change,
-        obstacle="needs_person" if decision.needs_person else None,
     )

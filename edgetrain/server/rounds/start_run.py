@@ -113,6 +113,7 @@ def _build_run_record(
     needs_total_examples = (
         run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
     )
+    cloud_measures = bool(index.test_examples) and spec.trainer is None and checked.compared_at is None
     base_result = None
     if run_input.is_evaluation and checked.base:
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
@@ -149,7 +150,8 @@ def _build_run_record(
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
         masks_note=checked.masks_note,
-        devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
+        devices_report=run_input.asks_devices(cloud_measures=cloud_measures),
+        compared_at=checked.compared_at,
         base_result=base_result,
         divides_test_set=run_input.keep == "best" and index.validation is None,
     )

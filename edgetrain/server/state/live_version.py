@@ -3,12 +3,12 @@
 from typing import TypeVar
 
 from edgetrain import keys
-from edgetrain.contracts import RunInput, ServedPointer, TrainingInput
+from edgetrain.contracts import Manifest, RunInput, ServedPointer, TrainingInput
 from edgetrain.contracts.base import LIVE_VERSION
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import ModelNotFound
 from edgetrain.server.state.fleet.devices import DeviceStore
-from edgetrain.storage.base import ObjectStore, find_record
+from edgetrain.storage.base import ObjectStore, find_record, read_record
 
 Input = TypeVar("Input", RunInput, TrainingInput)
 
@@ -42,3 +42,8 @@ def resolve_base_version(models: ObjectStore, devices: DeviceStore | None, given
     if given.base_version != LIVE_VERSION:
         return given
     return given.model_copy(update={"base_version": require_live_version(models, devices, given.task)})
+
+
+def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
+    """Read a version's manifest. Raises `ObjectNotFound` if there is none."""
+    return read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)

@@ -55,6 +55,10 @@ class RunContext(Protocol):
         """Return the input with a number in place of `live`. Raises `ModelNotFound` if no version is live."""
         ...
 
+    def live_version(self, task: str) -> int | None:
+        """Return the version that `live` stands for, if there is one."""
+        ...
+
     def list_measuring_devices(self, run_id: str) -> tuple[str, ...]:
         """Return the devices that have measured in a run without rounds."""
         ...

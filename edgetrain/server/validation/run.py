@@ -22,13 +22,13 @@ from edgetrain.contracts import (
     SiteRow,
     TaskSpec,
 )
-from edgetrain.contracts.records import MeasuredAs
+from edgetrain.contracts.records import ComparedAt, MeasuredAs
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput, ModelNotFound
 from edgetrain.federated.batches import choose_concurrency
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.privacy.example_origins import collect_earlier_uses
-from edgetrain.federated.privacy.origins import PUBLIC_TEST, determine_origins, has_public_test
+from edgetrain.federated.privacy.origins import determine_origins
 from edgetrain.federated.privacy.planning import check_delta
 from edgetrain.inputs.declarations import find_settings
 from edgetrain.server.validation import default_masks
@@ -45,6 +45,7 @@ from edgetrain.server.validation.memory import check_example_memory, check_memor
 from edgetrain.server.validation.peers import check_peer_run
 from edgetrain.server.validation.private_defaults import choose_dp_sgd, describe_scaling, replace_linear
 from edgetrain.server.validation.private_learning import check_private_learning
+from edgetrain.server.validation.promotion import check_promotion, describe_comparison, find_rival
 from edgetrain.server.validation.site_needs import (
     check_min_sites,
     list_sites_needing_noise,
@@ -83,6 +84,7 @@ class CheckedRun:
     site_needs: SiteNeeds | None
     #: For a learner's run in a deployment: that its sums are masked by default, or a warning that they are not.
     masks_note: str | None
+    compared_at: ComparedAt | None
 
     def describe_choices(self) -> tuple[str, ...]:
         """Say which masks and which noise the run gets, and what it takes of its sites' budgets."""
@@ -128,7 +130,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     wanted = wanted.fitted_to(len(index.clients), defaults)
     check_clients(wanted, index)
     check_input(wanted)  # again, as the data may have fewer clients than the input expects, and the task more rounds
-    if (needs := needs_of(wanted, spec, declared, defaults)) is not None:
+    rival = find_rival(context, wanted, index, spec)
+    if (needs := needs_of(wanted, spec, declared, defaults, measurements=1 if rival is None else 2)) is not None:
         wanted = needs.filled_into(wanted)
         check_target(wanted, index, needs)
     check_trainer_settings(wanted, spec)
@@ -140,7 +143,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
             instead = {"expected": "a task with a network, because no epsilon covers a learner's sums"}
         refuse_without_privacy(context.budget(wanted.task), **instead)
     check_metrics(wanted, index, spec)
-    _check_promotion(wanted, index, spec)
+    compared_at = check_promotion(context, wanted, index, spec, needs, rival)
     if wanted.keep == "best" and (lack := explain_missing_validation(index, spec, is_simulated=context.is_simulated)):
         raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
     code = context.strategy_code(wanted)
@@ -176,6 +179,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
             *notes,
             *_describe_protection(wanted, spec),
             *warn_of_single_step(wanted, spec, client),
+            *describe_comparison(compared_at, rival),
         ),
         client=client,
         strategy_code=code,
@@ -189,6 +193,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         example_uses=None if wanted.example_privacy is None else collect_earlier_uses(index, program, base),
         site_needs=needs,
         masks_note=masks_note,
+        compared_at=compared_at,
     )
 
 
@@ -271,25 +276,6 @@ def _check_sites(context: RunContext, wanted: RunInput) -> list[SiteRow]:
             )
         rows.append(row)
     return rows
-
-
-def _check_promotion(wanted: RunInput, index: DataIndex, spec: TaskSpec) -> None:
-    """Check that a run with `promote` can compare its result with the live version, and may publish the outcome."""
-    if not wanted.promote:
-        if wanted.accept_interface_change is not None:
-            raise InvalidRunInput("accept_interface_change: expected none without promote, because nothing goes live")
-        return
-    later = f"leave it out, and run `edgetrain models promote {wanted.task}` afterwards"
-    if not index.test_examples or not spec.metrics:
-        lacks = "no metric" if index.test_examples else "no test set here"
-        raise InvalidRunInput(
-            f"promote: task {wanted.task!r} has {lacks} to compare the result with the live version: {later}"
-        )
-    if wanted.privacy is not None and not has_public_test(index):
-        raise InvalidRunInput(
-            f"promote: the test set of task {wanted.task!r} belongs to the clients, and epsilon would not cover a comparison on it: "
-            f"expected {PUBLIC_TEST}; or {later}"
-        )
 
 
 def _first_weights(

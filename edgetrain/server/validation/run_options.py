@@ -108,9 +108,7 @@ class OtherRunOptions(TypedDict, total=False):
         Literal["last", "best"] | None,
         Option(RUN, "The round to publish: the `last`, or the `best` on validation examples.", "last"),
     ]
-    promote: Annotated[
-        bool | None, Option(RUN, "Serve the result if it is no worse than the live version on the test set.")
-    ]
+    promote: Annotated[bool | None, Option(RUN, "Serve the result if it is no worse than the live version.")]
     initial_seed: Annotated[
         int | None, Option(RUN, "Seed for drawing the model's initial weights.", "the task's initial weights")
     ]

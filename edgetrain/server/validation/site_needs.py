@@ -47,11 +47,12 @@ RAISE: Final = (
 
 
 def needs_of(
-    wanted: RunInput, spec: TaskSpec, declared: Declared, defaults: RunDefaults | None = None
+    wanted: RunInput, spec: TaskSpec, declared: Declared, defaults: RunDefaults | None = None, *, measurements: int = 1
 ) -> SiteNeeds | None:
     """Return what a run gets and spends because of these declarations of its sites; None if that is nothing.
 
-    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run.
+    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run. `measurements` is
+    the number of versions that the sites measure at its end.
 
     Raises:
         InvalidRunInput: the run cannot have what its sites require.
@@ -66,7 +67,7 @@ def needs_of(
                 f"sites: {', '.join(private)} would refuse (noise: a privacy budget cannot cover the sums of the learner "
                 f"{spec.learner.name}): leave out such sites, or {advise_network(spec)}"
             )
-    measuring = {site: list_measurement_steps(tasks[site].metrics_noise, spec) for site in budgets}
+    measuring = {site: [*list_measurement_steps(tasks[site].metrics_noise, spec)] * measurements for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
     needs = SiteNeeds()
     if not _has_quorum(wanted, _list_refusing(wanted, declared)):

@@ -48,7 +48,8 @@ def test_meters_train_on_the_logs_that_they_forecast(api, tmp_path, monkeypatch)
             device.enrol(operator)
             stack.callback(operator.devices.revoke, device.folder.name)
             stack.enter_context(device.training(TASK, "--every", "1"))
-        first = operator.federate(f"{TASK}.py", devices=2, secure_aggregation=False).wait()
+        first = operator.federate(f"{TASK}.py", devices=2, secure_aggregation=False, promote=True).wait()
+        assert first.run.model.promotion.is_promoted
         assert first.run.rounds[0].examples == 2 * 48  # of 60 windows, the last fifth tests
         assert "the best naive answer" in first.verdict.summary
         operator.models.rollout(TASK, 1)
@@ -64,6 +65,9 @@ def test_meters_train_on_the_logs_that_they_forecast(api, tmp_path, monkeypatch)
         assert TASK not in {one.task for one in operator.devices.list().attention}
         answers = answer_new_rows(home)
         operator.models.rollout(TASK, 2)  # ends the stage, which would take a day
+        third = operator.federate(TASK, devices=2, secure_aggregation=True, promote=True).wait().run.model.promotion
+        assert third.is_promoted, third
+        assert "for version 1: no worse. Both were measured on the devices" in third.why
     operator.models.promote(TASK, version=2)
 
     log = home.images / "log.csv"

@@ -123,7 +123,7 @@ class Runs:
         failed = ended and state.status != "SUCCEEDED"
         promotion = row.promotion
         if promotion is not None and not admin:
-            promotion = promotion.model_copy(update={"audience": anonymize_audience(promotion.audience)})
+            promotion = promotion.model_copy(update={"audience": anonymize_audience(promotion.audience), "cause": None})
         return RunEntry(
             run_id=row.run_id,
             task=row.task,

@@ -11,13 +11,13 @@ from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInp
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
-from edgetrain.server.operations.schedules.places import choose_place, explain_unmeasurable, make_evaluation_input
-from edgetrain.server.operations.schedules.services import Stores, read_manifest
+from edgetrain.server.operations.schedules.services import Stores
 from edgetrain.server.state.current_task import find_index, read_program
-from edgetrain.server.state.live_version import find_live_version
+from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.schedules import summarise_schedule
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.inputs import parse_as, parse_input
+from edgetrain.server.validation.places import choose_place, explain_unmeasurable, make_evaluation_input
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.storage.base import ObjectStore, find_record
 
@@ -121,7 +121,7 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
     given.setdefault("seed", int(attempt.id[-8:], 16))
     run = parse_input(given)
-    place = choose_place(run, index, spec, stores.sites)
+    place = choose_place(run, index, spec, stores.sites.site)
     given["promote"] = False
     if place == "devices":  # otherwise they might train on their test examples
         given["device_metrics"] = True
@@ -155,7 +155,7 @@ def _plan_evaluation(stores: Stores, entry: ScheduleEntry, attempt: Attempt) -> 
     run = parse_input(given)
     if is_private(manifest := read_manifest(stores.models, attempt.task, version)):
         index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
-        if (why := explain_unmeasurable(manifest, run, index, stores.sites)) is not None:
+        if (why := explain_unmeasurable(manifest, run, index, stores.sites.site)) is not None:
             return attempt.end("needs_person", why)
     needed = budgets.estimate_evaluation(run)
     if (why := budgets.explain_spent_budget(entry, needed)) is not None:

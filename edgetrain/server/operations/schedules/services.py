@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol
 
-from edgetrain import keys
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.devices import RolloutDocument, StagePlan
 from edgetrain.server.state.causes import failure_of
@@ -16,7 +15,7 @@ from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import TicketStore
 from edgetrain.server.state.schedules import ScheduleStore
 from edgetrain.server.state.state_table import StateTable
-from edgetrain.storage.base import ObjectStore, read_record
+from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.executions import Execution, Executions
 
 
@@ -87,8 +86,3 @@ def drive_execution(executions: Executions, name: str, given: Mapping[str, Any])
 def explain_failure(execution: Execution) -> str:
     """Return why an execution has not succeeded."""
     return failure_of(execution.error or "", execution.cause or f"its execution has ended as {execution.status}").cause
-
-
-def read_manifest(models: ObjectStore, task: str, version: int) -> Manifest:
-    """Read a version's manifest. Raises `ObjectNotFound` if there is none."""
-    return read_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)

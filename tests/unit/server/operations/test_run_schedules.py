@@ -12,8 +12,8 @@ from edgetrain.common import row_keys
 from edgetrain.contracts import CheckIn, ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
 from edgetrain.contracts.schedules import Appointment
 from edgetrain.errors import TransientError
+from edgetrain.server.comparison import measuring
 from edgetrain.server.operations.run_schedules import run_schedules
-from edgetrain.server.operations.schedules import comparing
 from edgetrain.server.operations.schedules.planning import choose_base
 from edgetrain.server.operations.schedules.services import CentralServices
 from edgetrain.server.state.central.jobs import JobUsage
@@ -214,7 +214,7 @@ def test_only_a_fair_comparison_promotes(cloud, results, outcome, words):
     [(True, 202, True), (True, 203, False), (True, 199, False), (False, 202, False)],
 )
 def test_only_the_test_set_of_a_forecast_may_grow_a_little(cloud, monkeypatch, is_forecast, later, is_fair):
-    monkeypatch.setattr(comparing, "is_forecast", lambda _: is_forecast)
+    monkeypatch.setattr(measuring, "is_forecast", lambda _: is_forecast)
     cloud.set(DEVICES, rollout=PLAN)
     cloud.tick()
     cloud.train()

@@ -134,7 +134,7 @@ def test_a_promotion_during_the_comparison_is_not_overwritten(published, monkeyp
 
 def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypatch):
     as_if_frozen(monkeypatch)
-    monkeypatch.setattr("edgetrain.server.validation.run.has_public_test", lambda _: False)
+    monkeypatch.setattr("edgetrain.server.validation.places.has_public_test", lambda _: False)
     with pytest.raises(InvalidRunInput, match="promote: the test set of task 'toy' belongs to the clients"):
         federation.start(promote=True, privacy={"noise_multiplier": 1.0})
 

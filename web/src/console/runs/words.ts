@@ -60,7 +60,8 @@ function promotionWords({ promotion }: Run): string {
   if (!promotion) {
     return "";
   }
-  const remarks = [promotion.warning, promotion.audience].map((remark) => (remark ? ` ${remark}` : "")).join("");
+  const cause = promotion.cause && `The evaluation has failed: ${promotion.cause}.`;
+  const remarks = [cause, promotion.warning, promotion.audience].map((remark) => (remark ? ` ${remark}` : "")).join("");
   return ` It was ${promotion.is_promoted ? "promoted" : "not promoted"}: ${promotion.why}.${remarks}`;
 }
 

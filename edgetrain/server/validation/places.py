@@ -1,27 +1,34 @@
 """Choose where versions are measured. A private version is never measured on clients' examples without noise."""
 
+from collections.abc import Callable
 from typing import Any, Final
 
 from edgetrain import limits
-from edgetrain.contracts import DataIndex, Manifest, RunInput, TaskSpec
+from edgetrain.contracts import DataIndex, Manifest, RunInput, SiteRow, TaskSpec
 from edgetrain.contracts.assessment import TestedBy
 from edgetrain.federated.privacy.origins import PRIVACY, has_public_test
-from edgetrain.server.state.fleet.sites import SiteStore
 
+FindSite = Callable[[str], SiteRow | None]
 WORDS: Final = {"cloud": "on the imported test set", "sites": "at the sites", "devices": "on the devices"}
 UNCOVERED: Final = "no epsilon would cover a measurement on the clients' examples"
 
 
-def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, sites: SiteStore) -> TestedBy | None:
+def choose_place(run: RunInput, index: DataIndex, spec: TaskSpec, find_site: FindSite) -> TestedBy | None:
     """Return where the version of a run is compared with the live one, or None if that is possible nowhere."""
     if run.asks_devices(cloud_measures=False):
         return "devices"
     if run.sites_report and run.example_privacy is None:
         return "sites"
-    can_measure = index.test_examples and spec.metrics and spec.trainer is None
-    if can_measure and (run.privacy is None or has_public_test(index)):
+    if can_cloud_measure(run, index, spec):
         return "cloud"
-    return "sites" if run.sites_report and _all_add_noise(run, sites) else None
+    return "sites" if run.sites_report and _all_add_noise(run, find_site) else None
+
+
+def can_cloud_measure(run: RunInput, index: DataIndex, spec: TaskSpec) -> bool:
+    """Return whether functions can measure a run's version on an imported test set, and may publish the result."""
+    if not index.test_examples or not spec.metrics or spec.trainer is not None:
+        return False
+    return run.privacy is None or has_public_test(index)
 
 
 def explain_missing_place(run: RunInput) -> str:
@@ -31,12 +38,12 @@ def explain_missing_place(run: RunInput) -> str:
     return "no device is asked for metrics, and the cloud has no test set or no metric for it"
 
 
-def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, sites: SiteStore) -> str | None:
+def explain_unmeasurable(private: Manifest, run: RunInput, index: DataIndex, find_site: FindSite) -> str | None:
     """Return why a run without rounds must not measure a private version unattended, or None."""
     protects_clients = not private.lineage.keys().isdisjoint({PRIVACY, "epsilon"})
     if not run.devices and has_public_test(index):
         return None
-    if not protects_clients and (not run.devices or _all_add_noise(run, sites)):
+    if not protects_clients and (not run.devices or _all_add_noise(run, find_site)):
         return None
     return f"version {private.version} is private, and {UNCOVERED}: measure it on a public test set"
 
@@ -55,8 +62,8 @@ def make_evaluation_input(run: RunInput, place: TestedBy, version: int) -> dict[
     return given
 
 
-def _all_add_noise(run: RunInput, sites: SiteStore) -> bool:
+def _all_add_noise(run: RunInput, find_site: FindSite) -> bool:
     """Return whether a run has sites, and each has declared that it shares metrics with noise."""
-    rows = [sites.site(name) for name in run.sites]
+    rows = [find_site(name) for name in run.sites]
     tasks = [row.declared.tasks.get(run.task) if row and row.declared else None for row in rows]
     return bool(tasks) and all(task is not None and task.metrics_noise is not None for task in tasks)

@@ -1,0 +1,105 @@
+"""Read what is known about versions for `decide_release`: their published results, and what they have learned from."""
+
+from math import ceil
+from statistics import median_low
+from typing import Final, Protocol
+
+from edgetrain import keys
+from edgetrain.common.client_results import rank_evaluations
+from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRound, RunRecord
+from edgetrain.contracts.assessment import ClientResults
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
+from edgetrain.models.evaluation.verdicts import is_private, read_quality_of
+from edgetrain.models.evaluation.yardsticks import count_finds, count_imported, make_yardstick, shorten
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, find_record
+
+#: The rounds of a run whose clients and examples are counted, at even distances.
+MAX_COUNTED_ROUNDS: Final = 5
+
+
+class Stores(Protocol):
+    """The stores that a comparison reads."""
+
+    @property
+    def data(self) -> ObjectStore: ...
+    @property
+    def runs(self) -> ObjectStore: ...
+    @property
+    def models(self) -> ObjectStore: ...
+    @property
+    def state_table(self) -> StateTable: ...
+
+
+def read_live_terms(stores: Stores, live: Manifest) -> ReleaseTerms:
+    """Return what the successor of a live version has to reach."""
+    if "source" in live.lineage:  # a pretrained version's figures are not of this task's data
+        return ReleaseTerms(live_version=live.version)
+    return ReleaseTerms(live_version=live.version, live=shorten(read_yardstick(stores, live)))
+
+
+def read_yardstick(stores: Stores, manifest: Manifest, measured: ReportedRound | None = None) -> Yardstick:
+    """Return what a version was published with. A later measurement, or else the clients' last report, fills the gaps."""
+    run = None
+    if "run_id" in manifest.lineage:
+        run = find_record(stores.runs, keys.run_record(manifest.lineage["run_id"]), RunRecord)
+    rounds = manifest.lineage.get("round", 0)
+    own = make_yardstick(manifest.metrics, read_quality_of(manifest), _count_training(stores, manifest, run, rounds))
+    own = own.model_copy(update={"deviation": manifest.lineage.get(METRICS_DEVIATION) or 0})
+    if measured is None and run is not None:
+        measured = find_record(stores.runs, keys.reported_round(run.run_id, rounds), ReportedRound)
+    if measured is None:
+        return own
+    if not own.metrics:
+        own = make_yardstick(measured.metrics, None, own.training)
+        own = own.model_copy(update={"deviation": measured.deviation or 0})
+    classes = count_reported_finds(measured) | own.classes
+    return own.model_copy(update={"test_examples": own.test_examples or measured.examples, "classes": classes})
+
+
+def count_reported_finds(reported: ReportedRound) -> dict[str, FoundExamples]:
+    """Return what a measurement has found of each class, as far as it has counted that."""
+    counts = reported.assessment or reported.findings
+    return {} if counts is None else count_finds(counts.classes)
+
+
+def read_client_results(
+    stores: Stores, run: RunRecord, live: Manifest, reported: ReportedRound, cloud_run_id: str | None
+) -> ClientResults | None:
+    """Return the live version's results by client; none with secure aggregation or privacy.
+
+    `cloud_run_id` names the evaluation, if it has used an imported test set.
+    """
+    if run.is_protected or run.input.secure_aggregation or reported.deviation or is_private(live):
+        return None
+    if cloud_run_id is None:
+        return rank_evaluations(reported.clients)
+    whole = find_record(stores.runs, keys.round_quality(cloud_run_id, EVALUATION_ROUND), RunQuality)
+    return None if whole is None else whole.quality.by_client
+
+
+def _count_training(stores: Stores, manifest: Manifest, run: RunRecord | None, rounds: int) -> TrainingData:
+    """Return what a version has learned from, without the numbers that its privacy protects."""
+    if run is not None and run.input.devices:
+        counted = _count_rounds(stores, run, rounds)
+    elif "dataset_id" in manifest.lineage:
+        index = find_record(stores.data, keys.dataset_index(manifest.task, manifest.lineage["dataset_id"]), DataIndex)
+        counted = TrainingData() if index is None else count_imported(index)
+    else:
+        return TrainingData()
+    if run is None or not run.is_protected:
+        return counted
+    return TrainingData(clients=counted.clients if run.input.privacy is None else 0)
+
+
+def _count_rounds(stores: Stores, run: RunRecord, rounds: int) -> TrainingData:
+    numbers = {ceil(rounds * part / MAX_COUNTED_ROUNDS) for part in range(1, MAX_COUNTED_ROUNDS + 1)}
+    records = (find_record(stores.runs, keys.evaluated_round(run.run_id, one), EvaluatedRound) for one in numbers)
+    if not (closed := [one.closed for one in records if one is not None]):
+        return TrainingData()
+    examples = [one.examples for one in closed]
+    clients = median_low(len(one.updates) for one in closed)
+    return TrainingData(clients=clients, min_examples=min(examples), max_examples=max(examples))

@@ -1,0 +1,121 @@
+"""Measure a new version and the live one on the same examples. The caller starts the runs, and asks again when one has ended."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, ReportedRound, RunRecord, TaskSpec
+from edgetrain.contracts.assessment import TestedBy
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.inputs.declarations import is_forecast
+from edgetrain.server.comparison.evidence import Stores
+from edgetrain.server.validation.places import explain_missing_place, make_evaluation_input
+from edgetrain.storage.base import find_record, read_record
+
+#: The share by which a forecast's test examples may grow between two measurements, because meters keep writing.
+MAX_FORECAST_GROWTH: Final = 0.01
+
+
+@dataclass(frozen=True)
+class VersionPair:
+    """The `new` version of a `run`, and the one that it would replace. The ids of their evaluations begin with `prefix`."""
+
+    run: RunRecord
+    new: Manifest
+    live_version: int | None
+    place: TestedBy | None
+    prefix: str
+
+
+class Evaluation(NamedTuple):
+    """A run without rounds that a comparison needs."""
+
+    run_id: str
+    input: dict[str, Any]
+
+
+class Results(NamedTuple):
+    """What was measured on the same examples, and the run that has measured `live`. Without a live version, that is `new`."""
+
+    new: ReportedRound
+    live: ReportedRound
+    live_run_id: str
+
+
+#: Returns an evaluation's result; or why it has failed; or None, if it has not ended.
+FindResult = Callable[[Evaluation], ReportedRound | str | None]
+
+
+def measure_pair(stores: Stores, pair: VersionPair, find_result: FindResult) -> Results | Evaluation | str:
+    """Return the results; or the evaluation to wait for; or why there are none.
+
+    If the two results are not of the same examples, both versions are measured once more.
+    """
+    if pair.place is None:
+        return explain_missing_place(pair.run.input)
+    outcome = _measure_once(stores, pair, find_result, "")
+    # Each noisy measurement takes from the sites' budgets. Two masked sums of one version could differ by one owner's result.
+    is_masked = pair.place != "cloud" and pair.run.input.secure_aggregation
+    if not isinstance(outcome, str) or is_masked or _is_noisy(pair):
+        return outcome
+    return _measure_once(stores, pair, find_result, "2")
+
+
+def _measure_once(
+    stores: Stores, pair: VersionPair, find_result: FindResult, suffix: str
+) -> Results | Evaluation | str:
+    def measure(run_id: str, version: int, **fields: str) -> ReportedRound | Evaluation | str:
+        given = make_evaluation_input(pair.run.input, pair.place or "cloud", version)
+        evaluation = Evaluation(run_id, given | fields)
+        result = find_result(evaluation)
+        return evaluation if result is None else result
+
+    new_id = f"{pair.prefix}-new{suffix}"
+    live_id = f"{pair.prefix}-live{suffix}"
+    new = _read_last_report(stores, pair) if _is_noisy(pair) else measure(new_id, pair.new.version)
+    if not isinstance(new, ReportedRound):
+        return new
+    if pair.live_version is None:
+        return Results(new, new, new_id)
+    same_devices = {"same_devices_as": new_id} if pair.place == "devices" else {}
+    live = measure(live_id, pair.live_version, **same_devices)
+    if not isinstance(live, ReportedRound):
+        return live
+    return _explain_other_examples(stores, pair, new, live) or Results(new, live, live_id)
+
+
+def _is_noisy(pair: VersionPair) -> bool:
+    return pair.place == "sites" and pair.run.input.example_privacy is not None
+
+
+def _read_last_report(stores: Stores, pair: VersionPair) -> ReportedRound | str:
+    """Return the sites' measurement of the run's last model, for which their budgets have paid already; or that there is none."""
+    run_id = pair.run.run_id
+    key = keys.reported_round(run_id, stores.state_table.run(run_id).rounds_done)
+    own = find_record(stores.runs, key, ReportedRound)
+    if own is None or not own.metrics:
+        return f"the sites have not measured version {pair.new.version}"
+    return own
+
+
+def _explain_other_examples(stores: Stores, pair: VersionPair, new: ReportedRound, live: ReportedRound) -> str | None:
+    if {*new.sites, *new.devices} != {*live.sites, *live.devices}:
+        return f"different {pair.place} have measured the two versions"
+    growth = live.examples - new.examples
+    if 0 < growth <= MAX_FORECAST_GROWTH * new.examples and is_forecaster(stores, pair.new):
+        return None
+    if growth and new.deviation is None:  # noise changes the count
+        return f"the two versions were measured on different examples, {new.examples:,} and {live.examples:,}"
+    return None
+
+
+def is_forecaster(stores: Stores, version: Manifest) -> bool:
+    """Return whether a version predicts the next values of a log."""
+    spec = find_record(stores.models, keys.model_file(version.task, version.version, keys.SPEC_FILE), TaskSpec)
+    return spec is not None and is_forecast(spec)
+
+
+def read_result(stores: Stores, run_id: str) -> ReportedRound:
+    """Return what a run without rounds has measured."""
+    return read_record(stores.runs, keys.reported_round(run_id, EVALUATION_ROUND), ReportedRound)

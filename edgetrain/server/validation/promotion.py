@@ -1,0 +1,69 @@
+"""Check that a run with `promote` can compare its result with the live version, and may publish the outcome."""
+
+from edgetrain.contracts import DataIndex, RunInput, SiteNeeds, TaskSpec
+from edgetrain.contracts.records import ComparedAt
+from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
+from edgetrain.federated.privacy.origins import PUBLIC_TEST
+from edgetrain.federated.privacy.site_budgets import find_noisy_metric
+from edgetrain.server.validation.context import RunContext
+from edgetrain.server.validation.places import WORDS, can_cloud_measure, choose_place, explain_missing_place
+
+
+def find_rival(context: RunContext, wanted: RunInput, index: DataIndex, spec: TaskSpec) -> int | None:
+    """Return the live version, if the run's devices or sites have to measure it for `promote`."""
+    if not wanted.promote or not wanted.devices or can_cloud_measure(wanted, index, spec):
+        return None
+    return context.live_version(wanted.task)
+
+
+def check_promotion(
+    context: RunContext, wanted: RunInput, index: DataIndex, spec: TaskSpec, needs: SiteNeeds | None, rival: int | None
+) -> ComparedAt | None:
+    """Return where the run's version is compared, unless that is in the cloud. `rival` is the result of `find_rival`.
+
+    Raises:
+        InvalidRunInput: the comparison is possible nowhere.
+        PrivacyBudgetSpent: the sites' budgets have no room for it.
+    """
+    if not wanted.promote:
+        if wanted.accept_interface_change is not None:
+            raise InvalidRunInput("accept_interface_change: expected none without promote, because nothing goes live")
+        return None
+    if can_cloud_measure(wanted, index, spec):
+        return None
+    later = f"leave it out, and run `edgetrain models promote {wanted.task}` afterwards"
+    if not wanted.devices:
+        raise InvalidRunInput(f"promote: {_explain_unusable_import(wanted.task, index, spec, later)}")
+    place = choose_place(wanted, index, spec, context.site)
+    if rival is not None:
+        refusal = f"promote: the result cannot be compared with the live version {rival}, because"
+        if place is None:
+            raise InvalidRunInput(f"{refusal} {explain_missing_place(wanted)}: {later}")
+        if wanted.example_privacy is not None and find_noisy_metric(spec) is None:
+            raise InvalidRunInput(f"{refusal} sites add noise only to an accuracy, which the task lacks: {later}")
+        short = [use.site for use in (needs or SiteNeeds()).budgets if use.lacks == "metrics"]
+        if short:
+            raise PrivacyBudgetSpent(
+                f"{refusal} the budget of {', '.join(short)} has no room to measure both: expected a smaller "
+                f"--example-epsilon; or {later}"
+            )
+    if place is None:
+        return "nowhere"
+    return "sites" if wanted.sites else "devices"
+
+
+def describe_comparison(place: ComparedAt | None, rival: int | None) -> list[str]:
+    """Return a sentence if devices or sites are still needed after the last round."""
+    if place is None or rival is None:
+        return []
+    return [f"After the last round, the result is compared with version {rival} {WORDS[place]}, so keep them running."]
+
+
+def _explain_unusable_import(task: str, index: DataIndex, spec: TaskSpec, remedy: str) -> str:
+    if not index.test_examples or not spec.metrics:
+        lacks = "no metric" if index.test_examples else "no test set here"
+        return f"task {task!r} has {lacks} to compare the result with the live version: {remedy}"
+    return (
+        f"the test set of task {task!r} belongs to the clients, and epsilon would not cover a comparison on it: "
+        f"expected {PUBLIC_TEST}; or {remedy}"
+    )
