@@ -87,12 +87,12 @@ def _judge_version(
 ) -> RunPromotion | Evaluation:
     """Return whether the version may replace the live version, and why; or the evaluation that it needs first."""
     deadline = time.monotonic() + limits.MAX_BATCH_SECONDS
+    live = _find_replaced(stores, run)
     with fetch_files(stores.models, manifest, (*list_needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:
             return RunPromotion(is_promoted=False, why=str(error), obstacle="failed")
-    live = _find_replaced(stores, run)
     change = find_change(stores.models.get, manifest, live)
     decision: Decision | Evaluation
     if run.compared_at is None:

@@ -326,6 +326,7 @@ export const RunPromotion = record({
   warning: optional(anyText),
   interface_change: optional(InterfaceChange),
   obstacle: optional(oneOf("needs_person", "failed")),
+  cause: optional(anyText),
 });
 export type RunPromotion = Read<typeof RunPromotion>;
 

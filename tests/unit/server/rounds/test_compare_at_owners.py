@@ -1,0 +1,105 @@
+"""A run with `promote` and no import. Its evaluations pass the real StartRun, and then end as a test says."""
+
+from dataclasses import replace
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.common.p256 import new_key
+from edgetrain.contracts import PromoteResultRequest
+from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
+from edgetrain.server.rounds import promote_result as step
+from edgetrain.server.state.central.promotions import Promotions
+from edgetrain.server.state.run_history import read_run_record
+from tests.helpers.fakes.sagemaker import Bucket
+from tests.helpers.fakes.schedules import DEVICES, Scheduled
+from tests.helpers.rounds.federation import Federation
+
+PRIVATE = {"privacy": {"noise_multiplier": 2, "clip_norm": 1}}
+
+
+@pytest.fixture
+def cloud(monkeypatch):
+    monkeypatch.setattr(step, "load_tested", lambda *_: None)
+    cloud = Scheduled()
+    cloud.stores = replace(cloud.stores, keeper=Keeper(new_key(), MemoryAnswers()))
+    cloud.data.delete([*cloud.data.versions("datasets/")])
+    return cloud
+
+
+def start(cloud, name, given, **ending):
+    Federation(cloud.stores).start(name, **{"clients_per_round": None, **given})
+    cloud.state_table.change_run(name, lambda row: row.model_copy(update=ending))
+    return read_run_record(cloud.runs, name)
+
+
+def train(cloud, **given):
+    version = cloud.publish(run_id="run").version
+    return start(cloud, "run", {"promote": True, **given}, model_version=version, rounds_done=1)
+
+
+def promote(cloud, *accuracies, **fields):
+    """Answer the step's evaluations with these results. Return its decision, and their inputs."""
+    promotions = Promotions(Bucket(cloud.models), "models", sleep=lambda _: None)
+    request = PromoteResultRequest(run_id="run", version=len(cloud.versions), **fields)
+    asked = []
+    while given := step.promote_result(cloud.stores, promotions, request).evaluation:
+        asked.append(start(cloud, given["run_id"], given, status="SUCCEEDED").input)
+        cloud.report(given["run_id"], accuracies[len(asked) - 1])
+    return cloud.state_table.run("run").promotion, asked
+
+
+def serve_nothing(cloud):
+    cloud.models.delete([*cloud.models.versions(keys.served_pointer("toy"))])
+
+
+@pytest.mark.parametrize(("accuracy", "served"), [(0.8, 2), (0.79, 1)])
+def test_the_same_devices_measure_both_versions_with_the_masks_of_the_run(cloud, accuracy, served):
+    train(cloud, **DEVICES, secure_aggregation=True)
+    _, (new, live) = promote(cloud, accuracy, 0.8)
+    assert (new.base_version, live.base_version, live.same_devices_as) == (2, 1, new.run_id)
+    assert (new.secure_aggregation, live.secure_aggregation, cloud.served) == (True, True, served)
+
+
+def test_a_winner_far_below_the_figure_of_the_rolled_out_version_needs_a_person(cloud):
+    serve_nothing(cloud)
+    cloud.rollouts.roll_out(cloud.publish(metrics={"accuracy": 0.95}), 100)
+    train(cloud, **DEVICES)
+    decided, _ = promote(cloud, 0.6, 0.5)
+    assert (decided.obstacle, cloud.served) == ("needs_person", None)
+    assert "that version 2 had when published" in decided.why
+
+
+def test_only_the_cause_of_a_failed_evaluation_names_a_site(cloud):
+    cloud.join("north")
+    train(cloud, sites=["north"])
+    decided, _ = promote(cloud, failed_evaluation={"Error": "QuorumNotReached", "Cause": "north is paused"})
+    assert (decided.obstacle, decided.cause, cloud.served) == ("needs_person", "north is paused", 1)
+    assert "north" not in decided.why
+
+
+def test_a_private_run_promotes_only_a_first_version(cloud):
+    with pytest.raises(InvalidRunInput, match="live version 1, because no epsilon would cover"):
+        train(cloud, **DEVICES, **PRIVATE)
+    serve_nothing(cloud)
+    train(cloud, **DEVICES, **PRIVATE)
+    assert promote(cloud)[0].is_promoted
+
+
+def test_a_version_that_went_live_during_a_private_run_stays(cloud):
+    serve_nothing(cloud)
+    train(cloud, **DEVICES, **PRIVATE)
+    cloud.serve(1)
+    assert (promote(cloud)[0].obstacle, cloud.served) == ("needs_person", 1)
+
+
+def test_budgets_pay_for_one_more_measurement(cloud):
+    cloud.join("north", {"tasks": {"toy": {"metrics_noise": 2}}, "budget": {"epsilon": 8, "delta": 1e-5}})
+    given = {"sites": ["north"], "rounds": 1, "example_privacy": {"epsilon": 1}}
+    (alone,) = start(cloud, "other", given).site_needs.budgets
+    (compared,) = train(cloud, **given).site_needs.budgets
+    assert compared.after > alone.after
+    cloud.report("run", 0.9, deviation=0.01)
+    _, (live,) = promote(cloud, 0.8)
+    assert (live.base_version, cloud.served) == (1, 2)
