@@ -17,7 +17,8 @@ from benchmarks.papers.cells import DEVIATION, over_seeds
 from benchmarks.papers.trials import Store, Trial, data_folder
 from benchmarks.tables import markdown
 from edgetrain.common.reporter import SILENT
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 
 SEEDS: Final = (1, 2, 3)
 LAST: Final = 5
@@ -43,7 +44,7 @@ def _people() -> dict[str, Any]:
 
 
 def _writers() -> dict[str, Any]:
-    with task_and_data(Given(task="femnist", data=data_folder("femnist")), SILENT) as (_, source):
+    with task_and_data(gather_arguments(task="femnist", data=data_folder("femnist")), SILENT) as (_, source):
         assert isinstance(source, edgetrain.ClientSource)
         train = {part.client: (part.x[:], part.y) for part in source if not part.held_out}
     return {"task": "femnist", "model": "small", "data": train}

@@ -18,7 +18,7 @@ from edgetrain.datasets.holdout.whole_clients import ClientChoice
 from edgetrain.datasets.public_values import parse_classes
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.inputs.declarations import is_forecast, require_settings
+from edgetrain.inputs.declarations import find_settings, is_forecast
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.registry import list_formats
 from edgetrain.tasks.base import Task, advise_generating
@@ -37,8 +37,10 @@ TEST_SHARE: Final = 0.1
 TESTED: Final = 100
 
 
-def choose_source(options: "DataOptions", task: Task, seed: int, reporter: Reporter) -> ClientSource:
-    """Return the source that the options name. See `DataOptions.data` for the errors."""
+def choose_source(
+    options: "DataOptions", task: Task, seed: int, reporter: Reporter, frames: Mapping[str, Any] | None = None
+) -> ClientSource:
+    """Return the source that the options name, or that of these DataFrames. See `DataOptions.data` for the errors."""
     hold_out, classes = choose_hold_out(options, seed), parse_classes(options)
     if classes and not task.takes_labels() and {*classes} != {*task.labels}:
         raise UsageError(
@@ -53,7 +55,8 @@ def choose_source(options: "DataOptions", task: Task, seed: int, reporter: Repor
         return _writers(task, options.generate_writers, seed, _by_position(hold_out))
     if options.generate is not None or options.dataset is not None:
         return _images(options, task, seed, hold_out, reporter)
-    return _with_public_test(task, open_source(open_named_data(options, seed, task=task), options, task), options)
+    folder = open_named_data(options, seed, task=task, frames=frames)
+    return _with_public_test(task, open_source(folder, options, task), options)
 
 
 def open_source(folder: "Folder", options: "DataOptions", task: Task) -> ClientSource:
@@ -80,7 +83,7 @@ def open_named_data(
     has_clients = (options.clients, options.client_column, owner) != (None, None, None)
     if name == "csv" and path.is_file() and not has_clients and not wants_forecast(options.ahead, task):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
-    if frames and wants_forecast(options.ahead, task):
+    if frames:
         frames = {client: _expose_times(frame, options, task) for client, frame in frames.items()}
     chosen = _make_folder_options(options, name, choose_hold_out(options, seed, task), owner)
     if name == "coco":
@@ -123,11 +126,23 @@ def wants_forecast(ahead: object, task: Task | None) -> bool:
 
 
 def _expose_times(frame: Any, options: "DataOptions", task: Task | None) -> Any:
-    """Return a forecast's DataFrame with the dates of its index in the column of the clock."""
-    from edgetrain.datasets.tables.frames import convert_to_log
+    """Return a DataFrame with the times of its index in a column, if it is a log that needs them as its clock."""
+    from edgetrain.datasets.logs.survey import find_clock
+    from edgetrain.datasets.tables.frames import convert_to_log, convert_to_table, is_frame
 
-    own = str(frame.index.name or "time") if task is None else require_settings(task, Windows).time_column
-    return convert_to_log(frame, options.time_column or own, "")
+    if not is_frame(frame):
+        return frame
+    settings = None if task is None else find_settings(task)
+    own = settings.time_column if isinstance(settings, Windows) else str(frame.index.name or "time")
+    if wants_forecast(options.ahead, task) or options.time_column is not None:
+        needs_index = True
+    elif task is not None:
+        needs_index = isinstance(settings, Windows) and options.rate is None
+    elif options.window is not None and options.rate is None:
+        needs_index = frame.index.dtype.kind == "M" and find_clock(convert_to_table("data", frame), ()) is None
+    else:
+        needs_index = False
+    return convert_to_log(frame, options.time_column or own, "") if needs_index else frame
 
 
 def _format_input(value: object) -> str:
@@ -179,12 +194,12 @@ def _with_public_test(task: Task, source: ClientSource, options: "DataOptions") 
     from edgetrain.datasets.tables.rows import TableSource
     from edgetrain.inputs.arrays.examples import read_arrays
 
-    if options.public_test is None:
+    if (file := options.path("public_test")) is None:
         return source
-    file, clients = from_home(options.public_test), from_home(options.csv or options.npz or "").resolve()
+    clients = options.path("csv") or options.path("npz")
     if not file.is_file():
         raise UsageError(f"--public-test {file}: expected a file")
-    if file.resolve().is_relative_to(clients):
+    if clients is not None and file.resolve().is_relative_to(clients.resolve()):
         raise UsageError(
             f"--public-test {file} is among the clients' data: expected a file elsewhere, which belongs to no client"
         )

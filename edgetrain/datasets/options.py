@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, Protocol, TypeAlias
 
 from edgetrain.common.options import Option, flag
 from edgetrain.common.reporter import SILENT, Reporter
@@ -42,6 +42,20 @@ PUBLIC: Final = "Public values, for private runs (docs/privacy.md)"
 DATA_TOPICS: Final = (DATASET, FOLDERS, TABLES, TABLE_FORMS, IMAGES, RECORDINGS, SPLIT, PUBLIC)
 
 
+class Frame(Protocol):
+    """A DataFrame of pandas."""
+
+    @property
+    def columns(self) -> Any: ...
+
+    @property
+    def iloc(self) -> Any: ...
+
+
+#: One DataFrame, or one for each client.
+Frames: TypeAlias = Frame | Mapping[Any, Frame] | Sequence[Frame]
+
+
 class Learned(StrEnum):
     """Meaning of a label column."""
 
@@ -72,7 +86,9 @@ class DecimalMark(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class DataOptions:
-    """Data in files, or generated data: the options of `edgetrain data import` (docs/data.md), with underscores for hyphens.
+    """The options of `edgetrain data import` (docs/data.md), with underscores for hyphens.
+
+    Functions that take data also take these as keywords. `csv` and `public_test` may be DataFrames.
 
     Examples:
         >>> edgetrain.DataOptions(csv="stations", label_column="soil", test_share=0.2).given()
@@ -150,7 +166,7 @@ class DataOptions:
         Path | str | None, Option(FOLDERS, "Folder with one .npz file per client, with arrays x and y.", metavar="DIR")
     ] = None
     csv: Annotated[
-        Path | str | None,
+        Path | str | Frames | None,
         Option(
             TABLES,
             "A table, or a folder with one per client: .csv or other text, .xlsx or another workbook, or .parquet.",
@@ -318,7 +334,7 @@ class DataOptions:
         ),
     ] = None
     public_test: Annotated[
-        Path | str | None,
+        Path | str | Frame | None,
         Option(
             PUBLIC,
             "--csv, --npz: a file of the same kind with the test set, which belongs to no client.",
@@ -384,10 +400,7 @@ class DataOptions:
         for name in given:
             if name not in {kind, "files", *list_combinable(kind)}:
                 raise UsageError(f"{flag(name)} cannot be combined with {named}")
-        tests = [("test_clients", other) for other in ("test_share", "test_last", "public_test")]
-        for pair in (("header", "no_header"), ("clients", "client_column"), ("public_test", "test_last"), *tests):
-            if set(pair) <= set(given):
-                raise UsageError(f"{' and '.join(map(flag, pair))} cannot be combined: expected only one of them")
+        check_pairs(self)
         if kind == "csv" and self.alpha is not None and self.clients is None:
             raise UsageError("--alpha is for tables that are divided: expected --clients, too")
         return kind
@@ -419,6 +432,18 @@ class DetectedOptions(DataOptions):
     """Options whose `files` are in a `format` that has no option of its own."""
 
     format: str
+
+
+#: The names of all data options.
+DATA_OPTIONS: Final = tuple(field.name for field in fields(DataOptions))
+
+
+def check_pairs(options: DataOptions) -> None:
+    """Raise `UsageError` if two options exclude each other."""
+    tests = [("test_clients", other) for other in ("test_share", "test_last", "public_test")]
+    for pair in (("header", "no_header"), ("clients", "client_column"), ("public_test", "test_last"), *tests):
+        if set(pair) <= set(options.given()):
+            raise UsageError(f"{' and '.join(map(flag, pair))} cannot be combined: expected only one of them")
 
 
 def list_combinable(source: str | None) -> set[str]:

@@ -47,18 +47,6 @@ def name_request_option(name: str, value: str) -> str:
     return REQUEST_ALTERNATIVES.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
 
 
-def name_python_option(name: str, value: str) -> str:
-    """Return how a caller who passes rows in Python would set a table-reading option, for an error message.
-
-    It is empty for the date order and the decimal mark, because Python's dates and numbers are not ambiguous.
-    """
-    if name in QUERY_OPTIONS:
-        return ""
-    if name in LOG_OPTIONS:
-        return f"a file in DataOptions(csv=FILE, {name}=...)"
-    return "None in place of a cell" if name == "missing" else as_flag(name, value)
-
-
 def name_instances(interface: ModelInterface) -> str:
     """Return the plural noun for a model's instances in messages, such as rows."""
     return find_served_kind(interface).short_noun

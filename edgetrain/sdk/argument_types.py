@@ -3,25 +3,14 @@
 from collections.abc import Callable, Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import Any, Protocol, TypeAlias
+from typing import Any, TypeAlias
 
 import numpy.typing as npt
 
-from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.options import DataOptions, Frame, Frames
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.partition import Split
-
-
-class Frame(Protocol):
-    """A DataFrame of pandas."""
-
-    @property
-    def columns(self) -> Any: ...
-
-    @property
-    def iloc(self) -> Any: ...
-
 
 #: A Keras model is callable, too.
 TaskLike: TypeAlias = str | PathLike[str] | Task | Callable[..., Any]
@@ -36,4 +25,5 @@ DataLike: TypeAlias = (
     | ClientSource
     | Split
 )
+LabelledLike: TypeAlias = str | Path | Frames | DataOptions
 RowsLike: TypeAlias = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]

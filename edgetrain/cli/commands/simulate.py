@@ -24,8 +24,6 @@ from edgetrain.server.validation.run_options import RUN, RUN_TOPICS, USUAL_RUN_O
 from edgetrain.tasks.pretrained.table import describe_choices
 
 KEEPS_NOTHING: Final = "This simulation keeps no model and no report: --save DIR keeps them."
-#: The data options that `edgetrain.simulate` also takes next to a folder.
-WITH_DATA: Final = ("test_share", "test_clients", "clients", "alpha", "label_column", "client_column", "text_column")
 #: The run options that need a deployment: its devices, its sites, its published versions or its endpoint.
 OF_DEPLOYMENTS: Final = (
     "devices",
@@ -111,13 +109,16 @@ def simulate(
     keywords = overridden(document, run_options)
     if save is not None and out is not None:
         raise UsageError("--save cannot be combined with --out, which keeps the same and more: expected one of them")
+    if options.files is None and test is not None:
+        raise UsageError("--test is for a trainer with `read`: expected --data, too; or --public-test for a file")
     kept = save or out
     shown = SimulationProgress(None if kept else KEEPS_NOTHING)
     result = context.run(
         run,
         task or named,
         model=model,
-        **_data_keywords(test, options),
+        data=options,
+        test=test,
         save=save,
         folder=out,
         baselines=baselines,
@@ -147,12 +148,3 @@ def _name_folder(task: str) -> str:
     """Return the name of a folder that does not exist yet."""
     names = (f"{task}-model-{number}" if number > 1 else f"{task}-model" for number in count(1))
     return next(name for name in names if not Path(name).exists())
-
-
-def _data_keywords(test: Path | None, options: DataOptions) -> dict[str, Any]:
-    """Return the keywords of `edgetrain.simulate` that name the data."""
-    if options.files is None and test is not None:
-        raise UsageError("--test is for a trainer with `read`: expected --data, too; or --public-test for a file")
-    if options.files is None or not {"files", *WITH_DATA}.issuperset(options.given()):
-        return {"data": options, "test": test}
-    return {"data": options.files, "test": test, **{name: getattr(options, name) for name in WITH_DATA}}

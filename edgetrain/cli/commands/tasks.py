@@ -11,7 +11,6 @@ from edgetrain.cli import console
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.option_tables import with_data_options, with_describing_options
 from edgetrain.cli.options import CloudName, TaskOrFileArgument
-from edgetrain.common.text.paths import from_home
 from edgetrain.datasets.formats import find_format
 from edgetrain.datasets.options import DataOptions, format_options
 from edgetrain.errors import CloudNotRunning, NotDeployed, TaskInvalid, UsageError
@@ -275,7 +274,7 @@ def update(
     else:
         same = replace(options, **dict.fromkeys(WRITTEN_TO_TASK))
         step = f"`edgetrain data import {shlex.join(['--task', task, *format_options(same, with_paths=True)])}`"
-        if options.csv and from_home(options.csv).is_file() and not (options.clients or options.client_column):
+        if (table := options.path("csv")) and table.is_file() and not (options.clients or options.client_column):
             step += " with --client-column NAME or --clients N"
         step += ", or simulate."
     console.note(f"Updated {document.file}. Next: {step}")

@@ -12,7 +12,7 @@ from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.arrays.client_files import WITHOUT_EXAMPLES, ClientFolder
 from edgetrain.datasets.owners import client_ids
-from edgetrain.datasets.tables.frames import convert_to_table
+from edgetrain.datasets.tables.frames import apply_reading, convert_to_table
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.headers import NoTable, choose_sheet
 from edgetrain.inputs.tables.persons import WITHOUT_PERSON, with_persons
@@ -102,7 +102,7 @@ class Tables:
     def _read_all(self, reading: Reading, remarks: Remarks) -> Iterator[tuple[str, Table]]:
         """Yield every table with its client."""
         for client, frame in self._frames.items():
-            yield client, reading.apply(convert_to_table(client, frame))
+            yield client, self.read_frame(client, frame, reading)
         if (folder := self._folder) is None:
             return
         has_others = any(path.suffix.lower() != ".txt" for path in folder.files.values())
@@ -111,6 +111,10 @@ class Tables:
                 remarks.name("Skipped, because they are not tables", path.name)
             else:
                 yield folder.clients[key], self._file(path, reading)
+
+    def read_frame(self, name: str, frame: Any, reading: Reading) -> Table:
+        """Return a DataFrame, or a dict of columns, as a table. It keeps its names, unless the user says that it has none."""
+        return apply_reading(convert_to_table(name, frame), replace(reading, header=self.options.reading.header))
 
     def find_origin(self, table: Table) -> str:
         """Return the file or folder at the top to which the table that was read last belongs."""

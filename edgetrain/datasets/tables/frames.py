@@ -11,7 +11,9 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.positions import name_by_position
+from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table, table_of_frame
+from edgetrain.inputs.tables.totals import without_totals
 
 
 def is_frame(value: object) -> bool:
@@ -48,6 +50,14 @@ def convert_to_table(where: str, named: Any, missing: Collection[str] = ()) -> T
         columns = [_convert_cells(array, values) for array, values in zip(arrays, named.values(), strict=True)]
         table = Table(where, where, tuple(list_column_names(named)), columns, np.arange(rows))
     return replace(table, missing={text.lower() for text in missing})
+
+
+def apply_reading(table: Table, reading: Reading) -> Table:
+    """Return a table in memory as its file would be read, except that rows with totals are left out only on request."""
+    if reading.header is False:
+        numbers = tuple(str(place + 1) for place in range(len(table.names)))
+        table = replace(table, names=numbers, has_header=False)
+    return without_totals(reading.apply(table), reading.totals or "keep")
 
 
 def convert_to_log(data: Any, time_column: str | None, channel: str) -> Any:

@@ -120,7 +120,9 @@ def _check_options(options: DataOptions, public: PublicValues | None) -> None:
 
 def _add_statistics(request: TaskRequest, survey: TableSurvey, public: PublicValues, first: Task) -> Proposal:
     """Return the final proposal for a task whose `first` version is scaled by its bounds."""
-    rows = TableSource(first, open_named_tables(request.options), choose_hold_out(request.options, request.seed))
+    rows = TableSource(
+        first, open_named_tables(request.options, request.frames), choose_hold_out(request.options, request.seed)
+    )
     scaled, origin, how = with_statistics(survey, public, rows)
     reasons = [*explain_settings(survey, can_learn=False, can_keep=False), how]
     return Proposal(task_source(scaled, origin, has_trees=first.learner is not None), reasons)

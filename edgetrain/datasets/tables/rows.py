@@ -192,6 +192,10 @@ class TableSource(ClientSource):
         """Read a further table as the clients' tables are read."""
         return read_table(file, self.reading)
 
+    def read_frame(self, name: str, frame: Any) -> Table:
+        """Read a further DataFrame, or a dict of columns, as the clients' tables are read."""
+        return self._tables.read_frame(name, frame, self.reading)
+
     def encode_table(self, table: Table) -> tuple[Array, Array]:
         """Return the examples and labels of a further table, such as a test set."""
         return self._encoder.encode_further(table, self.inputs)

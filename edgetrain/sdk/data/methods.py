@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Never
+from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import DataNotFound, UsageError
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts.learners import Linear
     from edgetrain.inputs.base import InputSettings
     from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
+    from edgetrain.sdk.arguments.keywords import ImportOptions
     from edgetrain.sdk.documents import (
         BuildDocument,
         ErasedDocument,
@@ -38,6 +39,7 @@ class DataMethods:
         name: str | None = None,
         data: "DataLike | None" = None,
         test: "TestLike | None" = None,
+        test_share: float | None = None,
         test_clients: str | float | Sequence[str] | None = None,
         clients: int | None = None,
         alpha: float | None = None,
@@ -58,6 +60,7 @@ class DataMethods:
         labels_from: str | None = None,
         model: str | None = None,
         seed: int = 0,
+        **options: "Unpack[ImportOptions]",
     ) -> "ImportDocument":
         """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
 
@@ -70,31 +73,20 @@ class DataMethods:
         from edgetrain.common.phases import showing_progress
         from edgetrain.common.random_state import random_state_kept
         from edgetrain.inputs.tables.parsed_files import keep_parsed_files
-        from edgetrain.sdk.arguments import Given, is_model, is_new_task, refuse_unnamed, task_and_data
+        from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
+        from edgetrain.sdk.arguments.opening import task_and_data
+        from edgetrain.sdk.arguments.tasks import is_model, is_new_task
         from edgetrain.sdk.data.client_data import columns_now
         from edgetrain.sdk.data.importing import import_task
         from edgetrain.sdk.tasks.growth_advice import TaskData
 
+        parameters = select_arguments(locals())
         session, reporter = self._session, self._session.reporter
         refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
         if name is None and is_model(task):
             raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
-        tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
-        tables |= {"kind": kind, "class_weight": class_weight, "test_clients": test_clients, "text_column": text_column}
-        tables |= {"learner": learner, "input_kind": input_kind}
-        tables["input_options"] = {
-            "window": window,
-            "hop": hop,
-            "ahead": ahead,
-            "rate": rate,
-            "time_column": time_column,
-            "sensors": sensors,
-            "labels_from": labels_from,
-        }
-        tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
-        given = Given(
-            task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables
-        )
+        parameters["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
+        given = gather_arguments(**parameters, **options)
         is_new = is_new_task(task)
         with (
             random_state_kept(),

@@ -5,8 +5,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
+from os import PathLike
 from pathlib import Path
-from typing import Final
+from typing import Final, Unpack
 
 import numpy as np
 
@@ -27,10 +28,11 @@ from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
-from edgetrain.datasets.options import MEASURING, DataOptions, detect_format
+from edgetrain.datasets.options import MEASURING, detect_format
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.splits import TRAINED_ON
+from edgetrain.datasets.tables.frames import is_frame
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import decode_as_views
 from edgetrain.inputs.declarations import find_kind
@@ -52,6 +54,10 @@ from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, me
 from edgetrain.models.runtime.own_data import Reader, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
+from edgetrain.sdk.argument_types import LabelledLike
+from edgetrain.sdk.arguments.arrays import name_parts
+from edgetrain.sdk.arguments.data_options import attach_options, check_frame_options, merge_options
+from edgetrain.sdk.arguments.keywords import EvaluateOptions
 from edgetrain.sdk.models.exports import EXPORT_FOLDER, ONNX_FILES, Exporter, NoExport
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
@@ -70,12 +76,15 @@ OWNER: Final = "local"
 NO_HOLD_OUT: Final = HoldOut(0, 0)
 
 
-def evaluate(model: str | Path, data: str | Path | DataOptions) -> EvaluationDocument:
-    """Measure a model on labelled files, on this machine. If the files have their own test part, only that is used.
+def evaluate(
+    model: str | Path, data: LabelledLike | None = None, **options: Unpack[EvaluateOptions]
+) -> EvaluationDocument:
+    """Measure a model on labelled data, on this machine. If the files have their own test part, only that is used.
 
     Args:
         model: The folder of a downloaded version, or that of a simulation. A trainer's file has to be in the current folder.
-        data: A folder or a file in any format of an import, or `DataOptions` that name it and say how to read it.
+        data: A folder or a file in any format of an import, a DataFrame or one for each client, or `DataOptions`.
+        **options: Those of `DataOptions` that name the data or say how to read them, such as `label_column` and `labels_from`.
 
     Raises:
         UsageError: The folder has no model, or the files do not fit it.
@@ -88,12 +97,12 @@ def evaluate(model: str | Path, data: str | Path | DataOptions) -> EvaluationDoc
         )
     buckets = folder / "data", folder / "models"
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
-    return join_evaluations(evaluate_folder(found[0].parent, data, folder, trained=trained)[0])
+    return join_evaluations(evaluate_folder(found[0].parent, attach_options(data, options), folder, trained=trained)[0])
 
 
 def evaluate_folder(
     folder: Path,
-    data: str | Path | DataOptions,
+    data: LabelledLike,
     exported: Path | Exporter,
     trainer_file: Path | None = None,
     trained: TrainingData | None = None,
@@ -173,7 +182,7 @@ def _note_outliers(spec: TaskSpec, reference: Reference, windows: Array) -> tupl
 
 
 def _read_with_related_labels(
-    own: TaskSpec, related: Sequence[TaskSpec], data: str | Path | DataOptions, read: list[ClientPart]
+    own: TaskSpec, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
 ) -> tuple[TaskSpec, Array, Array, list[str], list[str]]:
     """Return the spec by which the examples are labelled, and what `_read_examples` returns."""
     alike = (one for one in (*related, own) if (one.kind, one.steps) == (own.kind, own.steps))
@@ -284,14 +293,14 @@ def _read_onnx(exported: Path | Exporter, weights: Mapping[str, Array]) -> Mappi
 
 
 def _read_for_program(
-    program: Program, related: Sequence[TaskSpec], data: str | Path | DataOptions, read: list[ClientPart]
+    program: Program, related: Sequence[TaskSpec], data: LabelledLike, read: list[ClientPart]
 ) -> tuple[TaskSpec, Examples, list[str], list[str]]:
     """Return the spec of the labels, the examples as the program takes them, the reader's notes, and their clients if there are several."""
     spec = program.spec
     if not (isinstance(program, SelfTrainingProgram) and spec.reads_own_data):
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, read)
         return labelled, (x, {spec.y[0].name: y}), notes, clients
-    if isinstance(data, DataOptions):
+    if not isinstance(data, str | PathLike):
         raise UsageError(f"task {spec.task} reads its own data: expected --data with the folder for its read")
     examples = read_own(program, from_home(data), Reader(OWNER), NO_HOLD_OUT, may_be_empty=True)
     tested = examples.test_x if len(examples.test_x) else examples.x
@@ -304,7 +313,7 @@ def _read_for_program(
 
 
 def _read_examples(
-    spec: TaskSpec, data: str | Path | DataOptions, read: list[ClientPart]
+    spec: TaskSpec, data: LabelledLike, read: list[ClientPart]
 ) -> tuple[Array, Array, list[str], list[str]]:
     """Return the examples, encoded as the version's training data were, their labels, notes and clients. `read` gets their parts."""
     folder = _open(data, make_reader_task(spec))
@@ -336,17 +345,24 @@ def _name_unused(examples: int) -> str:
     return f"The data have their own test part, so their {examples:,} other examples are left out"
 
 
-def _open(data: str | Path | DataOptions, task: Task) -> Folder:
-    if not isinstance(data, DataOptions):
+def _open(data: LabelledLike, task: Task) -> Folder:
+    if isinstance(data, str | PathLike):
         return open_folder(
             from_home(data), FolderOptions(owner=OWNER, hold_out=NO_HOLD_OUT, validates=False, trains=False)
         )
-    if unused := [name for name in data.given() if name not in (*list_formats(), "files", *MEASURING)]:
+    in_memory, options = merge_options(data, {})
+    if unused := [name for name in options.given() if name not in (*list_formats(), "files", *MEASURING)]:
         raise UsageError(f"{flag(unused[0])} is for an import: leave it out, since all examples are measured together")
-    data = detect_format(data, lambda: task)
-    folder = open_named_data(data, owner=OWNER if data.leaf is None else None)
-    check_kind_options(data, folder.choose_kind(task), str(data.source()), task)
-    return open_folder(folder.path, replace(folder.options, hold_out=NO_HOLD_OUT, validates=False, trains=False))
+    frames = name_parts(in_memory)
+    if in_memory is not None:
+        if not frames or not all(map(is_frame, frames.values())):
+            raise UsageError(f"data is {type(in_memory).__name__}: expected files, or DataFrames with the labels")
+        check_frame_options(options)
+    options = detect_format(options, lambda: task)
+    folder = open_named_data(options, owner=OWNER if options.leaf is None else None, task=task, frames=frames)
+    check_kind_options(options, folder.choose_kind(task), "csv" if frames else str(options.source()), task)
+    measuring = replace(folder.options, hold_out=NO_HOLD_OUT, validates=False, trains=False)
+    return Folder(folder.path, measuring, folder.frames)
 
 
 def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Exporter) -> TrainerProgram | None:

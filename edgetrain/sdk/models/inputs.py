@@ -1,7 +1,7 @@
 """Read whatever a program or a command wants predictions for."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from os import PathLike
 from pathlib import Path
 from typing import Any, Final
@@ -11,12 +11,19 @@ import numpy as np
 from edgetrain.common.text.folders import files_below
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_groups import READING
-from edgetrain.common.text.option_words import Words, as_flag, option
+from edgetrain.common.text.option_words import option
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.from_options import parse_table_options
 from edgetrain.datasets.options import PREDICTING, DataOptions
-from edgetrain.datasets.tables.frames import convert_to_array, convert_to_log, convert_to_table, is_frame, is_named
+from edgetrain.datasets.tables.frames import (
+    apply_reading,
+    convert_to_array,
+    convert_to_log,
+    convert_to_table,
+    is_frame,
+    is_named,
+)
 from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
 from edgetrain.inputs.declarations import find_served_settings
@@ -25,16 +32,18 @@ from edgetrain.inputs.encoders import (
     Inputs,
     Recordings,
 )
+from edgetrain.inputs.examples import InputOrigin
 from edgetrain.inputs.images.examples import is_image_file
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.refusals import (
     describe_expected_instance,
     make_wrong_input_error,
     name_instances,
-    name_python_option,
 )
 from edgetrain.inputs.tables.positions import are_positions, name_by_position
+from edgetrain.inputs.tables.table import Table
 from edgetrain.models.inference.reading import parse_instances, read_input_file, takes_option
+from edgetrain.sdk.arguments.data_options import check_frame_options, merge_options
 
 #: Files up to this size together are checked before the first answer. Longer ones are streamed.
 MAX_WHOLE_BYTES: Final = 2**20
@@ -54,8 +63,6 @@ class Parts:
 
     parts: Sequence[Part]
     notes: Sequence[str] = ()
-    #: Those for a reader's options in messages.
-    words: Words = as_flag
 
 
 def read_parts(encoder: InputEncoder, data: Any) -> Parts:
@@ -64,19 +71,42 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
     Raises:
         UsageError: it has another form, or cannot be read.
     """
-    if isinstance(data, DataOptions):
-        if data.path("csv") is None or not set(data.given()) <= {"csv", *PREDICTING}:
-            raise UsageError(
-                "the rows are DataOptions without csv=, or with options of an import: expected a table's file"
-            )
-        return _read_paths(encoder, [from_home(str(data.path("csv")))], data)
+    in_memory, options = merge_options(data, {})
+    data = options.csv or options.files or in_memory
+    if options.csv and options.files:
+        raise UsageError("csv= and files= both name the rows: expected one of them")
+    options = replace(options, csv=None, files=None)
+    if unused := [name for name in options.given() if name not in PREDICTING]:
+        raise UsageError(f"{unused[0]}= is for an import: expected only options that say how a table or a log is read")
     items = [*data] if isinstance(data, list | tuple) else [data]
     if items and all(isinstance(item, str | PathLike) for item in items):
-        return _read_paths(encoder, [from_home(Path(item)) for item in items], DataOptions())
+        return _read_paths(encoder, [from_home(Path(item)) for item in items], options)
     settings = find_served_settings(encoder.interface)
-    if isinstance(settings, Windows) and settings.is_forecast:
-        data = convert_to_log(data, settings.time_column, settings.channels[0])
-    return Parts([Part(_in_memory(encoder, data, items))], words=name_python_option)
+    if isinstance(settings, Windows) and (settings.is_forecast or (is_frame(data) and options.rate is None)):
+        data = convert_to_log(data, options.time_column or settings.time_column, settings.channels[0])
+    inputs = _in_memory(encoder, data, items)
+    _check_options(encoder, [inputs], options)
+    if options.given() and isinstance(inputs, Table):
+        check_frame_options(options)
+        reading = parse_table_options(options)
+        origin = InputOrigin(inputs.where, reading, _select_log_options(options))
+        inputs = encoder.apply_options(apply_reading(inputs, reading), origin)
+    elif options.given():
+        raise UsageError(f"{options.given()[0]}= is not for bytes: expected a file's path, or a DataFrame")
+    return Parts([Part(inputs)])
+
+
+def _select_log_options(options: DataOptions) -> dict[str, Any]:
+    return {name: getattr(options, name) for name in options.given() if name not in READING}
+
+
+def _check_options(encoder: InputEncoder, read: Sequence[Inputs], options: DataOptions) -> None:
+    """Raise `UsageError` for an option that has no effect on one of these inputs."""
+    for name in options.given():
+        if not all(takes_option(encoder, inputs, name) for inputs in read):
+            if name not in READING:
+                raise UsageError(f"{option(name)} is for the files of logs, and their models: leave it out")
+            raise UsageError(f"{listed([*map(option, READING)])} are for the files of tables: leave them out")
 
 
 def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs:
@@ -112,7 +142,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         files += found
         if others:
             notes.append(f"Skipped files: {len(others):,} ({listed(others)})")
-    for_logs = {name: getattr(options, name) for name in options.given() if name not in ("csv", *READING)}
+    for_logs = _select_log_options(options)
     is_long = sum(file.stat().st_size for file in files) > MAX_WHOLE_BYTES
     read = [
         read_input_file(
@@ -120,11 +150,7 @@ def _read_paths(encoder: InputEncoder, paths: Sequence[Path], options: DataOptio
         )
         for file in files
     ]
-    for name in options.given():
-        if name != "csv" and not all(takes_option(encoder, inputs, name) for inputs in read):
-            if name in for_logs:
-                raise UsageError(f"{option(name)} is for the files of logs, and their models: leave it out")
-            raise UsageError(f"{listed([*map(option, READING)])} are for the files of tables: leave them out")
+    _check_options(encoder, read, options)
     if all(map(is_image_file, files)):
         return Parts([Part(files, [*map(str, files)])], notes)
     if {Recordings, np.ndarray} <= {*map(type, read)}:

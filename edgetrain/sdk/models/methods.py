@@ -2,14 +2,16 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed
+from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.session import Session
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
     from edgetrain.sdk.models.predictions import Predictions
 
@@ -50,7 +52,7 @@ class PredictionMethods:
         self._check_endpoint(task)
         return detect_at_endpoint(self._session, task, read_image_bytes(image), min_score, max_detections)
 
-    def predict(self, task: str | Path, data: "RowsLike") -> "Predictions":
+    def predict(self, task: str | Path, data: "RowsLike", **options: "Unpack[PredictOptions]") -> "Predictions":
         """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
 
         This calls the endpoint with your AWS permissions, so it needs no user of the API. A large input is sent in several requests.
@@ -58,6 +60,7 @@ class PredictionMethods:
         Args:
             task: The task's name or file.
             data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, images' files or bytes, or a folder.
+            **options: The data options of `edgetrain.predict`.
 
         Raises:
             NotDeployed: The deployment has no endpoint for the task.
@@ -68,7 +71,9 @@ class PredictionMethods:
 
         name = self._session.resolve_task_name(task)
         self._check_endpoint(name)
-        return predict_at_endpoint(self._session.federation.models, self._session.endpoints, name, data)
+        return predict_at_endpoint(
+            self._session.federation.models, self._session.endpoints, name, attach_options(data, options)
+        )
 
     def _check_endpoint(self, task: str) -> None:
         if not self._session.federation.outputs.has_endpoint(task):

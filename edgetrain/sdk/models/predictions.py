@@ -6,13 +6,14 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TextIO
+from typing import TYPE_CHECKING, Any, Final, TextIO, Unpack
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, UNFIT
 from edgetrain.contracts.trainers import without_onnx
@@ -24,11 +25,13 @@ from edgetrain.models.detection.detections import Detection
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
+from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.recording_notes import RecordingNotes
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
 
 #: Characters that end a cell or a row, or control a terminal.
 CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
@@ -109,18 +112,19 @@ class Predictions:
                 yield [*place, step, labels[values.index(max(values))], *(f"{value:.7g}" for value in values)]
 
 
-def predict(model: str | Path, rows: "RowsLike") -> Predictions:
+def predict(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
     """Apply a model to new rows, arrays, images, logs or sounds, on this machine. They are read and encoded as its training data were.
 
     Args:
         model: The folder of a downloaded version, or that of a simulation.
         rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
             `.npz` file; the file or the bytes of an image or a sound, or a list of them; or a folder of such files. It needs no labels.
+        **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
 
     Raises:
         UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
     """
-    return join_predictions(predict_in_batches(model, rows))
+    return join_predictions(predict_in_batches(model, attach_options(rows, options)))
 
 
 def predict_in_batches(model: str | Path, rows: "RowsLike") -> Iterator[Predictions]:
@@ -179,7 +183,7 @@ def answer_in_batches(
     parts, interface = read_parts(encoder, data), encoder.interface
     has_class = interface.kind == "classification" and not interface.steps
     # Faults in short tables and in arrays show here, before the first answer.
-    encoded = [encoder.encode(part.inputs, parts.words) for part in parts.parts]
+    encoded = [encoder.encode(part.inputs, as_flag) for part in parts.parts]
     held: Predictions | None = None
     outliers: tuple[Outliers, ...] = ()
     totals = RecordingNotes()

@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, Unpack
 
 from edgetrain import keys
 from edgetrain.common.text.paths import from_home
@@ -13,12 +13,14 @@ from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
+from edgetrain.sdk.arguments.data_options import attach_options
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
     from edgetrain.contracts.devices import RolloutDocument
     from edgetrain.contracts.verdicts import Comparison
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.documents import (
         AccessDocument,
         DownloadDocument,
@@ -132,14 +134,16 @@ class Models:
             self._export(task, place / f"model.{format}")
         return DownloadDocument(task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files)
 
-    def predict(self, task: str | Path, rows: "RowsLike", *, version: int | None = None) -> "Predictions":
+    def predict(
+        self, task: str | Path, rows: "RowsLike", *, version: int | None = None, **options: "Unpack[PredictOptions]"
+    ) -> "Predictions":
         """Apply a version to raw input, on this machine, as `edgetrain.predict` does."""
         from edgetrain.sdk.models.predictions import join_predictions
 
-        return join_predictions(self.predict_in_batches(task, rows, version=version))
+        return join_predictions(self.predict_in_batches(task, rows, version=version, **options))
 
     def predict_in_batches(
-        self, task: str | Path, rows: "RowsLike", *, version: int | None = None
+        self, task: str | Path, rows: "RowsLike", *, version: int | None = None, **options: "Unpack[PredictOptions]"
     ) -> Iterator["Predictions"]:
         """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory."""
         from edgetrain.contracts import TaskSpec
@@ -149,6 +153,7 @@ class Models:
         from edgetrain.server.state.live_version import read_served_pointer
         from edgetrain.storage.base import parse_record
 
+        rows = attach_options(rows, options)
         manifest = self._find(task, version)
         live = read_served_pointer(self._session.federation.models, manifest.task)
         other = "" if live is None or live.version == manifest.version else f"; the live one is version {live.version}"

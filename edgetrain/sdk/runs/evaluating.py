@@ -11,9 +11,9 @@ from edgetrain import keys
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
-from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 from edgetrain.models.evaluation.evaluations import join_evaluations
+from edgetrain.sdk.argument_types import LabelledLike
 from edgetrain.sdk.models.registry import download_model, find_model
 from edgetrain.sdk.privacy.evaluations import warn_of_evaluation
 from edgetrain.sdk.runs.planning import site_needs
@@ -31,7 +31,7 @@ def evaluate_versions(
     session: Session,
     task: str | Path,
     version: int | Literal["live"] | Sequence[int | Literal["live"]] | None,
-    data: str | Path | DataOptions | None,
+    data: LabelledLike | None,
     where: Mapping[str, Any],
 ) -> EvaluationDocument:
     """See `Deployment.evaluate`. `where` has the fields of a run's input that the user has given."""
@@ -65,7 +65,7 @@ def _read_specs(models: ObjectStore, manifests: Sequence[Manifest]) -> list[Task
 
 
 def _evaluate_here(
-    session: Session, manifest: Manifest, task: str | Path, data: str | Path | DataOptions, related: Sequence[TaskSpec]
+    session: Session, manifest: Manifest, task: str | Path, data: LabelledLike, related: Sequence[TaskSpec]
 ) -> Evaluation:
     from edgetrain.sdk.models.evaluating import evaluate_folder
     from edgetrain.sdk.models.exports import open_exporter

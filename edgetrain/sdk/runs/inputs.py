@@ -2,14 +2,14 @@
 
 from collections.abc import Mapping
 from copy import deepcopy
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.common.text.json_files import name_of, read_json
 from edgetrain.common.text.values import number_of, share_of
-from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.options import DATA_OPTIONS
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.server.validation.run_options import OPTIONS, RunOptions
 
@@ -108,12 +108,11 @@ def overridden(document: Mapping[str, Any], options: Mapping[str, Any]) -> dict[
 
 def _check_names(options: Mapping[str, Any]) -> None:
     for name in sorted(options.keys() - RunOptions.__annotations__.keys()):
-        if name in {field.name for field in fields(DataOptions)}:
+        if name in DATA_OPTIONS:
             raise InvalidRunInput(
-                f"{name} is an option of the data, not of a run: expected data=edgetrain.DataOptions({name}=...) in `simulate` or "
-                "`import_data`"
+                f"{name} is an option of the data, not of a run: expected it in `simulate` or `import_data`"
             )
-        near = get_close_matches(name, RunOptions.__annotations__, n=1)
+        near = get_close_matches(name, [*RunOptions.__annotations__, *DATA_OPTIONS], n=1)
         hint = f"did you mean {near[0]}=?" if near else "expected options such as rounds=10, epochs=2"
         raise InvalidRunInput(f"{name} is not an option of a run: {hint} (docs/python.md#run-options)")
 

@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from edgetrain.contracts.estimates import PlanDocument
     from edgetrain.contracts.evaluations import EvaluationDocument
     from edgetrain.contracts.verdicts import InterfaceChange
-    from edgetrain.datasets.options import DataOptions
+    from edgetrain.sdk.argument_types import LabelledLike
+    from edgetrain.sdk.arguments.keywords import EvaluateOptions
     from edgetrain.sdk.documents import (
         TrainingSummary,
     )
@@ -48,6 +49,7 @@ class RunMethods:
             task: The task's name. If it is its file, changes since the import are built first.
             run_input: A whole input of the state machine, whose fields `task` and the options override.
             require_enrolled: Refuse a run that needs more devices than are enrolled. By default it starts with a note, and waits for them.
+            **options: The data options of `edgetrain.evaluate`.
             confirm: Called before the start if the result would go live with another interface. Returns `accept_interface_change`.
             **options: The run's options, such as `rounds`, `strategy` and `epochs`.
 
@@ -66,34 +68,37 @@ class RunMethods:
         task: str | Path,
         *,
         version: int | Literal["live"] | Sequence[int | Literal["live"]] | None = None,
-        data: "str | Path | DataOptions | None" = None,
+        data: "LabelledLike | None" = None,
         sites: str | Sequence[str] | None = None,
         devices: int | None = None,
         secure_aggregation: bool | None = None,
         device_wait_seconds: int | None = None,
+        **options: "Unpack[EvaluateOptions]",
     ) -> "EvaluationDocument":
         """Measure a version without training it, by default on the imported test set, and wait for the results.
 
         Args:
             task: The task's name or file.
             version: A version's number or `live`, or two to compare on the same examples. Default: the newest.
-            data: Labelled files of this machine: a folder, a file or `DataOptions`.
+            data: Labelled data of this machine: a folder, a file, DataFrames or `DataOptions`.
             sites: The sites that measure it on their test sets.
             devices: The number of devices that do.
             secure_aggregation: Whether sites or devices mask their counts. Default: if their policies require it.
             device_wait_seconds: How long the run waits for them.
+            **options: The data options of `edgetrain.evaluate`.
 
         Raises:
             ModelNotFound: The version does not exist.
             UsageError: The files do not fit the version, or it cannot be measured in this place.
             QuorumNotReached: No site or device has measured it.
         """
+        from edgetrain.sdk.arguments.data_options import attach_options
         from edgetrain.sdk.runs.evaluating import evaluate_versions
 
         where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
         where |= {"device_wait_seconds": device_wait_seconds}
         given = {name: value for name, value in where.items() if value is not None}
-        return evaluate_versions(self._session, task, version, data, given)
+        return evaluate_versions(self._session, task, version, attach_options(data, options), given)
 
     def run(self, run_id: str) -> Run:
         """Return a run that was started before, in any way."""

@@ -6,7 +6,7 @@ from copy import copy
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack
 
 import numpy as np
 import numpy.typing as npt
@@ -25,6 +25,7 @@ from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
+from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.tasks.base import Task
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.runs.personal_models import PersonalModels
@@ -164,7 +166,7 @@ class Result:
             UsageError: Its model is not the one that was trained.
         """
         from edgetrain.common.quiet import quiet
-        from edgetrain.sdk.arguments import task_named
+        from edgetrain.sdk.arguments.tasks import task_named
 
         if self._spec.trainer is not None:
             raise UsageError(without_keras(self._spec.task))
@@ -209,10 +211,11 @@ class Result:
             )
         return self._exporter
 
-    def predict(self, rows: "RowsLike") -> "Predictions":
+    def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> "Predictions":
         """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`."""
         from edgetrain.sdk.models.predictions import predict_from_files
 
+        rows = attach_options(rows, options)
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
             return predict_from_files(self._runnable | self._reference, rows)

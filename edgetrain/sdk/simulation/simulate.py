@@ -21,6 +21,7 @@ from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import main_metric, metric_of
 from edgetrain.contracts.results import add_caveats
+from edgetrain.datasets.options import DATA_OPTIONS
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
@@ -30,7 +31,10 @@ from edgetrain.inputs.tables.parsed_files import keep_parsed_files
 from edgetrain.models.evaluation.onnx_checks import describe_difference
 from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
-from edgetrain.sdk.arguments import Given, is_new_task, open_simulation_inputs, refuse_unnamed
+from edgetrain.sdk.arguments.given import gather_arguments, refuse_unnamed, select_arguments
+from edgetrain.sdk.arguments.keywords import SimulateOptions
+from edgetrain.sdk.arguments.opening import open_simulation_inputs
+from edgetrain.sdk.arguments.tasks import is_new_task
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
@@ -70,7 +74,6 @@ from edgetrain.server.state.run_history import read_run_record
 from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.run import CheckedRun, check_run
-from edgetrain.server.validation.run_options import OtherRunOptions
 from edgetrain.server.validation.unused import notes_on_unused
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
@@ -115,7 +118,7 @@ def simulate(
     on_round: Callable[[RoundDocument], None] | None = None,
     progress: bool | Reporter = True,
     say: Callable[[str], None] | None = None,
-    **options: Unpack[OtherRunOptions],
+    **options: Unpack[SimulateOptions],
 ) -> Result:
     """Run a federation on this machine, without a cloud. It gives the same model as a deployed run with the same data and options.
 
@@ -125,7 +128,7 @@ def simulate(
             a table's file; a folder; or `DataOptions`. Default: the task's own data. For a trainer with `read`: a folder with one
             subfolder for each client, or `{client: folder}`.
         test: The test set, `(x, y)` or a DataFrame; for a trainer with `read`, a folder. Default: a share of each client's examples.
-        test_share: That share, for data in files. Default: 0.1; for a trainer with `read`, 0.2 as at sites.
+        test_share: That share. Default: 0.1; for a trainer with `read`, 0.2 as at sites.
         test_clients: Test on whole clients instead, which do not train: about this share of them, or those with these names.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.
@@ -159,7 +162,8 @@ def simulate(
         on_round: Called with each finished round.
         progress: Whether notes and a progress bar are shown on standard error.
         say: Receives the notes instead.
-        **options: The run's other options, such as `rounds`, `clients_per_round` and `epochs`.
+        **options: The run's other options, such as `rounds`, `clients_per_round` and `epochs`; and those of
+            `DataOptions`, such as `test_last` and `ignore_column`.
 
     Raises:
         UsageError: An argument is invalid; the message shows a right one.
@@ -173,9 +177,11 @@ def simulate(
         >>> result.keras_model().predict(test_x, verbose=0).shape
         (297, 10)
     """
+    parameters = select_arguments(locals())
     refuse_unnamed(_unnamed, "simulate(keras_model")
     reporter = choose_reporter(progress) if say is None else Notes(say)
     run_options = {**options, "seed": seed, "strategy": strategy}
+    data_options = {name: run_options.pop(name) for name in DATA_OPTIONS if name in options}
     # What needs no task is refused before the task is built. StartRun checks the rest.
     draft = Draft(compose("checked", run_options, metric="loss").parsed, "simulation")
     check_combinations(draft)
@@ -193,29 +199,7 @@ def simulate(
     check_cores(cores)
     if cores is not None and processes is not None and processes > cores:
         raise UsageError(f"processes is {processes}, and cores is {cores}: expected at most one process for each core")
-    tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
-    tables |= {"kind": kind, "class_weight": class_weight, "test_clients": test_clients, "text_column": text_column}
-    tables |= {"learner": learner, "input_kind": input_kind}
-    given = Given(
-        task=task,
-        data=data,
-        test=test,
-        test_share=test_share,
-        clients=clients,
-        alpha=alpha,
-        seed=seed,
-        model=model,
-        input_options={
-            "window": window,
-            "hop": hop,
-            "ahead": ahead,
-            "rate": rate,
-            "time_column": time_column,
-            "sensors": sensors,
-            "labels_from": labels_from,
-        },
-        **tables,
-    )
+    given = gather_arguments(**parameters, **data_options)
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
         if kept is not None:

@@ -15,7 +15,7 @@ from edgetrain.common.text.classes import OTHER_CLASSES
 from edgetrain.datasets.from_options import has_public_values, open_named_data
 from edgetrain.datasets.growth import Growth, find_array_growth
 from edgetrain.datasets.kinds import load_source_module
-from edgetrain.datasets.options import DataOptions, detect_format, format_options
+from edgetrain.datasets.options import MEASURING, DataOptions, detect_format, format_options
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.registry import list_formats
@@ -47,7 +47,8 @@ class TaskData:
     def find_growth(self) -> Growth:
         """Read the data, and return what is new. Raises `UsageError` if they cannot be read."""
         if self.frames or (not self.labels and self.options.source() in list_formats()):
-            folder = open_named_data(detect_format(self.options, lambda: self.task), frames=self.frames)
+            options = detect_format(self.options, lambda: self.task)
+            folder = open_named_data(options, task=self.task, frames=self.frames)
             folder.options = replace(folder.options, known_columns=tuple(self._list_known_columns()))
             return load_source_module(folder.choose_kind(self.task)).find_growth(self.task, folder)
         return find_array_growth(self.task, self.labels)
@@ -119,10 +120,9 @@ class TaskData:
     def _format_command(self, file: Path, growth: Growth) -> str:
         name = file.stem if find_file_in_current_folder(file.stem) == file else str(file)
         if self.frames:
-            given: dict[str, object] = {
-                key: getattr(self.options, key) for key in ("label_column", "client_column", "text_column")
-            }
-            given["ignore_column"] = [*growth.incomplete]
+            names = (*MEASURING, "text_column", "keep_column", "classes", "bounds", "categories")
+            given = {key: getattr(self.options, key) for key in names}
+            given["ignore_column"] = [*list_texts(self.options.ignore_column), *growth.incomplete]
             keywords = "".join(f", {key}={value!r}" for key, value in given.items() if value)
             return f"edgetrain.update_task({name!r}, data=data{keywords})"
         named = [*growth.classes] if self.labels and not has_public_values(self.task) else None

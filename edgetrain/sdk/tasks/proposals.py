@@ -39,11 +39,9 @@ def open_or_generate_task(
         DataFileInvalid: the data cannot be read.
     """
     from edgetrain.contracts.learners import Trees
-    from edgetrain.datasets.from_options import find_public_files, open_named_data, parse_table_options
+    from edgetrain.datasets.from_options import find_public_files, open_named_data
     from edgetrain.datasets.proposals import public_task_source
-    from edgetrain.datasets.public_values import parse_classes, parse_public_values
-    from edgetrain.datasets.tables.contradictions import compare_notation
-    from edgetrain.sdk.tasks.growth_advice import TaskData
+    from edgetrain.datasets.public_values import parse_classes
     from edgetrain.tasks.files.memory import stop_recording
     from edgetrain.tasks.files.new_task import note_hidden_module
     from edgetrain.tasks.registry import choose_new_task_file, get_task_lazily
@@ -51,7 +49,7 @@ def open_or_generate_task(
     options = detect_format(
         options, lambda: None if choose_new_task_file(name) else get_task_lazily(name, reporter.note)
     )
-    source, public = "csv" if frames else options.source(), parse_public_values(options)
+    source = "csv" if frames else options.source()
     kind = _choose_proposer(source, options)
     dataset = find_public_files(options)
     if model == Trees.name and source != "csv" and choose_new_task_file(name) is not None:
@@ -59,12 +57,7 @@ def open_or_generate_task(
         raise UsageError(f"--model trees generates a task from tables: expected --csv{other}, or no --model")
     file = choose_new_task_file(name) if dataset or kind else None
     if file is None:
-        task = get_task_lazily(name, reporter.note)
-        with TaskData(task, options, frames).explain_refusals():
-            check_learned(task, options)
-            _check_public_values(task, public)
-            for note in compare_notation(task, parse_table_options(options)):
-                reporter.note(note)
+        with open_existing_task(get_task_lazily(name, reporter.note), options, reporter, frames) as task:
             yield task
         return
     path = str(file) if "/" in str(file) else f"./{file}"
@@ -100,6 +93,24 @@ def open_or_generate_task(
         else:  # the data and the options may contradict it, as they may an existing task
             with open_or_generate_task(path, options, reporter, frames) as task:
                 yield task
+
+
+@contextmanager
+def open_existing_task(
+    task: "Task", options: DataOptions, reporter: Reporter, frames: Mapping[str, Any] | None
+) -> Iterator["Task"]:
+    """Yield a task, or raise `UsageError` if the options contradict it. If the block refuses the data, say what is new in them."""
+    from edgetrain.datasets.from_options import parse_table_options
+    from edgetrain.datasets.public_values import parse_public_values
+    from edgetrain.datasets.tables.contradictions import compare_notation
+    from edgetrain.sdk.tasks.growth_advice import TaskData
+
+    with TaskData(task, options, frames).explain_refusals():
+        check_learned(task, options)
+        _check_public_values(task, parse_public_values(options))
+        for note in compare_notation(task, parse_table_options(options)):
+            reporter.note(note)
+        yield task
 
 
 def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | None:

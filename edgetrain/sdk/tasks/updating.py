@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from difflib import unified_diff
 from pathlib import Path
-from typing import Any
+from typing import Any, Unpack
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.random_state import random_state_kept
@@ -24,7 +24,11 @@ from edgetrain.datasets.task_editing import TaskFile, count_outputs
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Column, Text
 from edgetrain.inputs.tables.survey import REMEMBERED, explain_left_out
-from edgetrain.sdk.arguments import Given, list_frames, resolve_options
+from edgetrain.sdk.arguments.data_options import check_frame_options
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.keywords import UpdateOptions
+from edgetrain.sdk.arguments.opening import resolve_file_options
+from edgetrain.sdk.arguments.tables import list_frames
 from edgetrain.sdk.documents import TaskUpdateDocument
 from edgetrain.sdk.session import format_task_argument
 from edgetrain.sdk.tasks.growth_advice import TaskData, describe_edits, describe_growth
@@ -45,6 +49,7 @@ def update_task(
     classes: Sequence[str] | None = None,
     dry_run: bool = False,
     progress: bool | Reporter = True,
+    **data_options: Unpack[UpdateOptions],
 ) -> TaskUpdateDocument:
     """Add the data's new classes, categories and columns to a generated task's file, and keep your edits.
 
@@ -60,6 +65,7 @@ def update_task(
         classes: The classes to add, instead of those that the data have.
         dry_run: Return the changes without writing them.
         progress: Whether to show notes.
+        **data_options: Other options of `DataOptions`, such as `missing` and `categories`.
 
     Raises:
         UsageError: the data cannot be read, or the task was not generated; the message then has the lines to change.
@@ -71,11 +77,18 @@ def update_task(
     note = choose_reporter(progress).note
     with random_state_kept():
         found = get_task_lazily(format_task_argument(task), note)
-        given = Given(
-            task=found, data=data, label_column=label_column, client_column=client_column, text_column=text_column
+        given = gather_arguments(
+            task=found,
+            data=data,
+            label_column=label_column,
+            client_column=client_column,
+            text_column=text_column,
+            **data_options,
         )
-        frames, options = list_frames(given), resolve_options(given)
-        if frames is None and not isinstance(data, str | os.PathLike | DataOptions | None):
+        frames, options = list_frames(given), resolve_file_options(given)
+        if frames is not None:
+            check_frame_options(options)
+        elif given.data is not None:
             raise UsageError("data are neither files nor DataFrames for a task with columns: expected classes=[...]")
         ignored = [*list_texts(options.ignore_column), *list_texts(ignore_column)]
         options = replace(options, ignore_column=ignored or None, classes=classes or options.classes)

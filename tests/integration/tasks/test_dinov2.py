@@ -15,7 +15,8 @@ from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.images.resizing import example_of
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.models.runtime.frozen import answers_of
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.tasks.builtin.objects import golden_image
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.files.job_archive import job_archive, use_archive
@@ -88,7 +89,7 @@ def test_every_file_has_at_most_two_bytes_for_a_weight_and_computes_the_same(tmp
     model = keras.Sequential([keras.Input((28, 28, 3)), backbone, keras.layers.Dense(3)])
     x = np.random.default_rng(0).uniform(0, 255, (3, 28, 28, 3)).astype(np.float32)
     wanted, data = model(x), (x, np.arange(3))
-    with task_and_data(Given(task=model, data=[data], test=data), Notes(print)) as (task, _):
+    with task_and_data(gather_arguments(task=model, data=[data], test=data), Notes(print)) as (task, _):
         built = build_program(task)
     program = fill_template(built.files[keys.TEMPLATE_FILE], built.spec, decode(built.files[keys.WEIGHTS_FILE]))
     assert max(map(len, [program, *built.files.values()])) < 1.25 * model.count_params()

@@ -18,7 +18,8 @@ from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 from edgetrain.common.reporter import Notes
 from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.inputs.images.resizing import example_of
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
@@ -123,7 +124,7 @@ def test_a_sixth_class_ends_within_two_points_of_six_from_the_start(trash, tmp_p
 
     def import_and_train(data, **runs):
         Path("waste.py").unlink(missing_ok=True)
-        with task_and_data(Given(task="waste", data=data, clients=5), Notes(print)) as (task, source):
+        with task_and_data(gather_arguments(task="waste", data=data, clients=5), Notes(print)) as (task, source):
             imported = import_task(federation, task, source, seed=0, progress=print)
         with (
             program_loaded(stores, task, imported.program_id),

@@ -16,7 +16,8 @@ from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.registry import list_owner_formats
 from edgetrain.models.runtime.detector import Detector
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.models import evaluating, predictions
 from edgetrain.tasks.builtin import objects
 from tests.helpers.data_kinds import (
@@ -48,7 +49,7 @@ def by_import(kind, folder, _):
 
 
 def by_simulate(kind, folder, _):
-    with task_and_data(Given(task=kind.task, data=folder), SILENT) as (_, source):
+    with task_and_data(gather_arguments(task=kind.task, data=folder), SILENT) as (_, source):
         return pairs(*((part.x[:], part.y) for part in source))
 
 

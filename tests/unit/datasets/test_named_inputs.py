@@ -15,7 +15,8 @@ from edgetrain.datasets.tables.files import TableOptions, Tables
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.tasks.changes import upload_build
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program
 from edgetrain.tables import Category, Columns, Number
@@ -48,7 +49,7 @@ FORMS = {
 
 
 def read(task, data, **more):
-    with task_and_data(Given(task=task, data=data, **more), SILENT) as (_, source):
+    with task_and_data(gather_arguments(task=task, data=data, **more), SILENT) as (_, source):
         return [*source], source
 
 

@@ -15,7 +15,8 @@ from edgetrain.common.reporter import SILENT
 from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.errors import DatasetUnavailable, UsageError
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.server.validation.data_and_program import import_command
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS
 from edgetrain.tasks.registry import get_task
@@ -36,7 +37,7 @@ def folder(tmp_path, monkeypatch):
 
 def opened(task, test=None, seed=0, **options):
     """Return the task and the source, as `simulate` and `data import` get them."""
-    with task_and_data(Given(task=task, data=DataOptions(**options), test=test, seed=seed), SILENT) as found:
+    with task_and_data(gather_arguments(task=task, data=DataOptions(**options), test=test, seed=seed), SILENT) as found:
         return found
 
 

@@ -12,7 +12,8 @@ from edgetrain.federated.protocol.features import find_reason_to_decline, list_p
 from edgetrain.inputs import Arrays, Images, Sound, Windows
 from edgetrain.inputs.declarations import find_kind
 from edgetrain.models.warm_start.carry import CannotCarry, plan_carry
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.encoding import derive_encoding
 from edgetrain.tasks.files.loading import task_of_file
 from tests.helpers.fakes.predictors import spec_for
@@ -84,9 +85,9 @@ def test_a_base_version_needs_inputs_with_the_same_meaning():
 def test_dataframes_are_cut_into_windows_and_so_is_their_test_set():
     task = edited(("a", "b"), x=TensorSpec(name="x", shape=LOG.shape), preprocessing={INPUT_KIND: LOG.to_json()})
     log = pd.DataFrame({"b": 1, "a": np.arange(50), "label": "b"})
-    given = Given(task=task, data={"anna": log[:30]}, test=log[30:], input_options={"rate": 10})
+    given = gather_arguments(task=task, data={"anna": log[:30]}, test=log[30:], rate=10)
     with task_and_data(given, SILENT) as (_, source):
         assert {part.split: part.x[:, 0, 0].tolist() for part in source} == {"train": [0, 10, 20], "test": [30, 40]}
-    arrays = Given(task=task, data=(np.zeros((4, 10, 2)), np.zeros(4)), input_options={"window": "1s"})
-    with pytest.raises(UsageError, match="window= cannot be combined with arrays"), task_and_data(arrays, SILENT):
+    arrays = gather_arguments(task=task, data=(np.zeros((4, 10, 2)), np.zeros(4)), window="1s")
+    with pytest.raises(UsageError, match="--window cannot be combined with arrays"), task_and_data(arrays, SILENT):
         pass

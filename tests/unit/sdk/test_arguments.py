@@ -10,7 +10,8 @@ import pytest
 import edgetrain
 from edgetrain.common.reporter import SILENT
 from edgetrain.errors import EdgetrainError
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 
 X = (np.arange(20 * 64).reshape(20, 64) % 17 / 17).astype(np.float32)
 Y = np.arange(20) % 10
@@ -20,7 +21,7 @@ HALVES = {"a": (X[:10], Y[:10]), "b": (X[10:], Y[10:])}
 
 def read(data, task="digits", **more):
     """Return the parts' clients, whether they are for testing, and their numbers."""
-    with task_and_data(Given(task=task, data=data, **more), SILENT) as (_, source):
+    with task_and_data(gather_arguments(task=task, data=data, **more), SILENT) as (_, source):
         return [(part.client, part.held_out, part.x[:].ravel().tolist(), part.y.tolist()) for part in source]
 
 

@@ -40,7 +40,8 @@ from edgetrain.inputs.images.decoding import to_jpeg
 from edgetrain.models.runtime.frozen import Measured
 from edgetrain.models.runtime.metrics.assessing import assess_answers
 from edgetrain.models.runtime.metrics.evaluation import infer_answers
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.data.task_data import compute_sha256
@@ -235,7 +236,8 @@ def used(request, tmp_path_factory):
             write_client(kind, folder, client, rng)
         more = {"classes": TASKS[kind][1]} if kind == "yolo" else {}
         with task_and_data(
-            Given(task=file, data=DataOptions(**{kind: folder}, test_share=0.45, **more)), Notes(lambda _: None)
+            gather_arguments(task=file, data=DataOptions(**{kind: folder}, test_share=0.45, **more)),
+            Notes(lambda _: None),
         ) as (
             task,
             source,

@@ -17,7 +17,8 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.models.runtime import private_steps, updates
 from edgetrain.models.runtime.native import engine
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.simulation.clients import SharedStores
@@ -106,7 +107,10 @@ def publish(folder, monkeypatch, options, given):
     monkeypatch.chdir(folder)
     stores, programs = replace(memory_stores(), models=FakeVersions()), ProgramCache()
     federation, seen = replace(wrap_as_federation(stores), executions=MemoryExecutions()), {}
-    with task_and_data(Given(task="pay", data=DataOptions(csv="people", **options)), SILENT) as (task, source):
+    with task_and_data(gather_arguments(task="pay", data=DataOptions(csv="people", **options)), SILENT) as (
+        task,
+        source,
+    ):
         import_task(federation, task, source, progress=lambda _: None)
     api = Api(versions=stores.models, federation=replace(federation, models=FakeVersions()))
 

@@ -13,7 +13,8 @@ from scipy.stats import binom
 
 from edgetrain.common.reporter import Notes
 from edgetrain.models.evaluation.verdicts import verdict_on
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.evaluating import evaluate_versions
@@ -62,7 +63,10 @@ class Task:
         """Return the verdict on the next version."""
         federation, name = self.session.federation, f"step-{self.version}"
         data = write_examples(self.kind, self.folder / name, self.examples, self.clients, **options)
-        with task_and_data(Given(task=self.file, seed=self.seed, **data), self.session.reporter) as (task, source):
+        with task_and_data(gather_arguments(task=self.file, seed=self.seed, **data), self.session.reporter) as (
+            task,
+            source,
+        ):
             imported = import_task(federation, task, source, seed=self.seed, progress=lambda _: None)
         run = {
             "task": "noise",

@@ -22,7 +22,8 @@ from edgetrain.datasets.tables.propose import source_from_bounds
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.datasets.task_editing import TaskFile
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from tests.helpers.fakes.noise import LABELS, MEMORY, TRAINERS, draw_examples, write_examples
 from tests.helpers.fakes.programs import SPEC
 
@@ -53,7 +54,7 @@ def write_task(source):
 
 def read(task="pumps", data=DATA, **more):
     notes = []
-    with task_and_data(Given(task=task, data=data, **more), Notes(notes.append)) as (_, source):
+    with task_and_data(gather_arguments(task=task, data=data, **more), Notes(notes.append)) as (_, source):
         parts = [*source]
     return parts, " ".join(notes)
 

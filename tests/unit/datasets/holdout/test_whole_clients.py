@@ -21,7 +21,8 @@ from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments.given import gather_arguments
+from edgetrain.sdk.arguments.opening import task_and_data
 from edgetrain.sdk.data.client_data import store_clients
 from edgetrain.sdk.data.erasure.successors import store_successor
 from edgetrain.tables import Columns, Number
@@ -43,7 +44,7 @@ ABC = SPEC.model_copy(update={"labels": ("a", "b", "c")})
 
 
 def store(federation=None, **given):
-    with task_and_data(Given(task=TASK, **given), SILENT) as (task, source):
+    with task_and_data(gather_arguments(task=TASK, **given), SILENT) as (task, source):
         return store_clients(federation or memory_federation(), task, source, test_examples=100)
 
 

@@ -1,0 +1,108 @@
+"""Divide arrays, and DataFrames whose numbers are a model's inputs as they are, among clients."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from edgetrain.common.text.option_groups import TEST_OPTIONS
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.owners import format_client_id
+from edgetrain.datasets.tables.frames import (
+    is_frame,
+    split_frame,
+)
+from edgetrain.errors import UsageError
+from edgetrain.sdk.arguments.given import RIGHT_DATA, Given, refuse
+from edgetrain.sdk.data.partitions import partition
+from edgetrain.tasks.partition import CLIENTS
+
+#: The data options that need no reader of tables.
+ARRAY_OPTIONS: Final = frozenset({"clients", "alpha", "label_column", "client_column", *TEST_OPTIONS})
+
+
+def list_clients(given: Given) -> dict[str, tuple[Any, ...]]:
+    """Return each client's `(x, y)` or `(x, y, sample_weight)`, with the names that `x` has."""
+    parts = {name: convert_to_pair(f"client {name}", part, given) for name, part in _divide(given).items()}
+    if not parts:
+        raise UsageError(f"data is empty: expected {RIGHT_DATA}")
+    return parts
+
+
+def is_pooled(given: Given) -> bool:
+    """Return whether the data have no owners, and are to be divided."""
+    return given.options.client_column is None and (is_frame(given.data) or is_pair(given.data))
+
+
+def _divide(given: Given) -> Mapping[str, Any]:
+    """Return the data of each client by its name; data without owners are divided."""
+    data, owner = given.data, given.options.client_column
+    if is_pooled(given):
+        x, y, *weights = convert_to_pair("data", data, given)
+        arguments: dict[str, Any] = {
+            "clients": CLIENTS if given.options.clients is None else given.options.clients,
+            "alpha": given.options.alpha,
+            "seed": given.seed,
+        }
+        parts = partition(x, y, **arguments)
+        weighted = [partition(one, y, **arguments) for one in weights]  # the same labels and seed give the same rows
+        return {name: (*part, *(one[name][0] for one in weighted)) for name, part in parts.items()}
+    refuse(given, ("clients", "alpha"), "data that are divided among clients already")
+    if owner is not None:
+        if not is_frame(data) or owner not in data.columns or data[owner].isna().any():
+            raise UsageError(
+                f"client_column is {owner!r}: expected a column of the DataFrame `data` with a client in every row"
+            )
+        return {str(name): rows for name, rows in data.groupby(owner, observed=True)}
+    if isinstance(data, Mapping):
+        if len(set(map(str, data))) < len(data):
+            raise UsageError(f"two clients have the same name as text: expected different names, as in {RIGHT_DATA}")
+        return {str(name): part for name, part in data.items()}
+    if isinstance(data, list | tuple):
+        return {format_client_id(number): part for number, part in enumerate(data)}
+    raise UsageError(
+        f"data is {type(data).__name__}: expected {RIGHT_DATA}, one (x, y) or DataFrame to divide, or a folder"
+    )
+
+
+def name_parts(data: Any) -> dict[str, Any]:
+    """Return data in memory by the names of their clients, or as `data` if they are one table."""
+    if is_one_table(data):
+        return {"data": data}
+    if isinstance(data, Mapping):
+        return {str(name): part for name, part in data.items()}
+    if isinstance(data, list):
+        return {format_client_id(number): part for number, part in enumerate(data)}
+    return {}
+
+
+def is_one_table(data: Any) -> bool:
+    """Return whether raw rows are one DataFrame or one pair. A list of DataFrames has one for each client."""
+    return is_frame(data) or (is_pair(data) and not (isinstance(data, list) and all(map(is_frame, data))))
+
+
+def has_pairs(data: Any) -> bool:
+    """Return whether the data are `(x, y)`, or have such a pair for a client."""
+    parts = data.values() if isinstance(data, Mapping) else data if isinstance(data, list) else ()
+    return (is_one_table(data) and not is_frame(data)) or any(map(is_pair, parts))
+
+
+def is_pair(value: Any) -> bool:
+    """Return whether the value is `(x, y)` or `(x, y, sample_weight)`, and not the data of several clients."""
+    if not isinstance(value, list | tuple) or len(value) not in (2, 3):
+        return False
+    is_a_client = is_frame(value[1]) and is_frame(value[0]) and list(value[0].columns) == list(value[1].columns)
+    return not is_a_client and not isinstance(value[0], tuple) and not hasattr(value[0], "element_spec")
+
+
+def convert_to_pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
+    """Return a DataFrame or a pair as `(x, y)` or `(x, y, sample_weight)`. `where` is its name in errors."""
+    if is_frame(part):
+        owners = [name for name in (given.options.client_column,) if name in part.columns]
+        weights = [name for name in (SAMPLE_WEIGHT,) if name in part.columns]
+        return *split_frame(
+            where, part.drop(columns=owners + weights), given.label_columns or given.options.label_column or "label"
+        ), *(part[name] for name in weights)
+    if not is_pair(part):
+        raise UsageError(
+            f"{where} is {type(part).__name__}: expected (x, y) with arrays, or a DataFrame, as in {RIGHT_DATA}, test=(x, y)"
+        )
+    return tuple(part)

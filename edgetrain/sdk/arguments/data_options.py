@@ -1,0 +1,57 @@
+"""Join the data options of a call, which may be keywords or `DataOptions`, and check them for data in memory."""
+
+import os
+from collections.abc import Mapping
+from dataclasses import replace
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any
+
+from edgetrain.datasets.options import DATA_OPTIONS, DataOptions, check_pairs, list_combinable
+from edgetrain.errors import UsageError
+
+
+def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOptions]:
+    """Return the data that are in memory, or None, and all options. A path becomes the option `files`.
+
+    Raises:
+        UsageError: a keyword is not a data option, or the data are named twice.
+    """
+    for name in keywords.keys() - {*DATA_OPTIONS}:
+        near = get_close_matches(name, DATA_OPTIONS, n=1)
+        hint = f"did you mean {near[0]}=?" if near else "expected those of edgetrain.DataOptions"
+        raise UsageError(f"{name} is not an option of the data: {hint}")
+    options = DataOptions()
+    if isinstance(data, DataOptions):
+        data, options = None, data
+    options = replace(options, **{name: value for name, value in keywords.items() if value is not None})
+    for name in ("csv", "files"):
+        if (value := getattr(options, name)) is None:
+            continue
+        if data is not None:
+            raise UsageError(f"{name}= names the data a second time: expected them only once")
+        if not isinstance(value, str | os.PathLike):
+            data, options = value, replace(options, **dict[str, Any].fromkeys([name]))
+    if isinstance(data, str | os.PathLike):
+        return None, replace(options, files=Path(data))
+    return data, options
+
+
+def attach_options(data: Any, keywords: Mapping[str, Any]) -> Any:
+    """Return the data with these keywords as one `DataOptions`, or as they are without keywords. Raises as `merge_options` does."""
+    if not keywords:
+        return data
+    in_memory, options = merge_options(data, keywords)
+    return options if in_memory is None else replace(options, csv=in_memory)
+
+
+def check_frame_options(options: DataOptions) -> None:
+    """Raise `UsageError` for an option that tables in memory cannot have, or that contradicts another."""
+    for name in options.given():
+        if name not in list_combinable("csv"):
+            raise UsageError(f"{name}= is not for tables, and the data are DataFrames: leave it out")
+    if options.encoding is not None:
+        raise UsageError("encoding= is not for tables in memory: pass it to the function that reads the file")
+    if options.labels_from is not None:
+        raise UsageError("labels_from= is not for tables in memory: expected a column of labels, and label_column=")
+    check_pairs(options)

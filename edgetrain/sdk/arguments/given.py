@@ -1,0 +1,92 @@
+"""The arguments that describe a task and its data."""
+
+import os
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
+from typing import Any, Final
+
+from edgetrain.common.options import flag
+from edgetrain.contracts import Kind
+from edgetrain.datasets.options import DATA_OPTIONS, DataOptions, Learned, check_pairs
+from edgetrain.errors import UsageError
+from edgetrain.sdk.arguments.data_options import merge_options
+
+RIGHT_DATA: Final = 'data={"north": (x1, y1), "south": (x2, y2)}'
+#: A `kind` as the option `learn`.
+LEARNED: Final[Mapping[Kind | None, Learned]] = {"classification": Learned.CLASSES, "regression": Learned.NUMBERS}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Given:
+    """The arguments of `edgetrain.simulate` that describe a task and its data, as `gather_arguments` sorts them."""
+
+    task: Any
+    name: str | None = None
+    #: Data in memory, or each client's folder. Other files are named in `options`.
+    data: Any = None
+    options: DataOptions = field(default_factory=DataOptions)
+    test: Any = None
+    labels: Sequence[str] | None = None
+    kind: Kind | None = None
+    class_weight: Any = None
+    learner: Any = None
+    input_kind: Any = None
+    example: tuple[int, ...] | None = None
+    #: The value of `label_column`, if that is a list.
+    label_columns: tuple[str, ...] = ()
+    seed: int = 0
+    model: str | None = None
+    #: Returns the columns of a task's previous data, whose order published models expect.
+    earlier_columns: Callable[[str], tuple[str, ...]] | None = None
+    #: Gets the progress while a task's file is executed.
+    note: Callable[[str], None] | None = None
+
+
+#: The arguments that are not data options.
+OWN: Final = frozenset(one.name for one in fields(Given)) - {"options"}
+
+
+def select_arguments(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those of a function's parameters that `gather_arguments` takes."""
+    return {name: value for name, value in parameters.items() if name in OWN or name in DATA_OPTIONS}
+
+
+def gather_arguments(**arguments: Any) -> Given:
+    """Sort a call's arguments, which may include any data option. Raises `UsageError` for others, and for two test sets."""
+    own = {name: arguments.pop(name) for name in OWN.intersection(arguments)}
+    own["data"], options = merge_options(own.get("data"), arguments)
+    label: Any = options.label_column
+    if not isinstance(label, str | None):
+        own["label_columns"], options = tuple(label), replace(options, label_column=None)
+    check_pairs(options)
+    for name in ("public_test", "test_clients"):
+        if own.get("test") is not None and name in options.given():
+            raise UsageError(f"--test cannot be combined with {flag(name)}: expected one of them")
+    if own.get("test") is not None and options.test_last and not options.test_share:
+        raise UsageError("--test cannot be combined with --test-last: expected one of them")
+    if not isinstance(options.public_test, str | os.PathLike | None):
+        own["test"], options = options.public_test, replace(options, public_test=None)
+    return Given(**own, options=options)
+
+
+def refuse_unnamed(arguments: Sequence[object], call: str) -> None:
+    """Refuse data that were passed as to Keras's `fit`. `call` is the beginning of a right call."""
+    if arguments:
+        raise UsageError(f"only the first argument has no name: expected {call}, data=(x, y)), or {RIGHT_DATA}")
+
+
+def refuse(given: Given, names: Collection[str], what: str) -> None:
+    """Raise `UsageError` if one of these arguments or data options is set. `what` says with what it cannot be combined."""
+    for name in names:
+        if getattr(given if name in OWN else given.options, name) is not None:
+            raise UsageError(f"{name}= cannot be combined with {what}")
+
+
+def refuse_other_options(given: Given, taken: Collection[str], what: str) -> None:
+    """Raise `UsageError` if a data option is set that is not `taken`. `what` says with what it cannot be combined."""
+    names = given.options.given()
+    if given.label_columns:
+        names.append("label_column")
+    for name in names:
+        if name not in taken:
+            raise UsageError(f"{flag(name)} cannot be combined with {what}")

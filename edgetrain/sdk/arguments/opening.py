@@ -1,0 +1,173 @@
+"""Open the task and the data that a call's arguments describe."""
+
+import os
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
+from typing import Any, Final
+
+from edgetrain.common.reporter import Reporter
+from edgetrain.common.text.remarks import Remarks
+from edgetrain.contracts.learners import Trees
+from edgetrain.datasets.from_options import (
+    TESTED,
+    choose_hold_out,
+    choose_source,
+    with_test_clients,
+)
+from edgetrain.datasets.named_inputs import Inputs, MemorySource
+from edgetrain.datasets.options import (
+    WITHOUT_FILES,
+    DataOptions,
+    detect_format,
+    list_combinable,
+)
+from edgetrain.datasets.owners import format_client_id
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.errors import UsageError
+from edgetrain.inputs.registry import list_formats
+from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, has_pairs, is_pooled, list_clients
+from edgetrain.sdk.arguments.given import LEARNED, RIGHT_DATA, Given, refuse, refuse_other_options
+from edgetrain.sdk.arguments.tables import complete_model, list_frames, resolve_frame_options
+from edgetrain.sdk.arguments.tasks import is_model, is_new_task, is_task, resolve_task
+from edgetrain.sdk.arguments.test_sets import add_test_set
+from edgetrain.sdk.data.client_folders import ClientFolders, client_folders
+from edgetrain.sdk.session import format_task_argument
+from edgetrain.sdk.tasks.growth_advice import TaskData
+from edgetrain.sdk.tasks.proposals import open_existing_task, open_or_generate_task
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import refuse_own_data
+from edgetrain.tasks.partition import Split
+
+#: The arguments that complete a Keras model.
+OF_MODELS: Final = ("name", "labels", "kind", "class_weight", "learner", "input_kind")
+
+
+@contextmanager
+def open_simulation_inputs(
+    given: Given, reporter: Reporter
+) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
+    """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`. It raises the same errors."""
+    given, options = replace(given, note=reporter.note), given.options
+    parts = given.data.values() if isinstance(given.data, Mapping) else [options.files]
+    has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
+    if has_paths and not is_model(given.task) and not is_new_task(given.task):
+        given = replace(given, task=(task := resolve_task(given, None)))
+        if task.reads_own_data:
+            what = f"task {task.name}, whose own `read` gets the folder of each client"
+            refuse(given, OF_MODELS, what)
+            refuse_other_options(given, ("files", "test_share"), what)
+            yield task, client_folders(given.data or options.files, given.test, options.test_share)
+            return
+    has_data = given.data is not None or not {"files", *list_formats(), *WITHOUT_FILES}.isdisjoint(options.given())
+    if (count := options.clients) is not None and not has_data and not is_model(given.task):
+        given = replace(given, task=(task := resolve_task(given, None)))
+        if task.counts_own_data:  # it finds its data by its number
+            what = f"task {task.name}, whose ClientApp loads its own data"
+            refuse(given, OF_MODELS, what)
+            refuse_other_options(given, ("clients",), what)
+            if not isinstance(count, int) or count < 1:
+                raise UsageError(f"clients is {count!r}: expected a whole number from 1")
+            with tempfile.TemporaryDirectory(prefix="edgetrain-") as empty:
+                yield task, client_folders(dict.fromkeys(map(format_client_id, range(count)), empty), given.test, None)
+            return
+    with task_and_data(given, reporter) as found:
+        yield found
+
+
+@contextmanager
+def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split | ClientSource]]:
+    """Yield the task and its data. The file of a task that was generated from the data is removed if the block raises.
+
+    Raises:
+        UsageError: an argument is invalid; the message shows a right one.
+        TaskNotFound, TaskInvalid, DataFileInvalid: the task or the data cannot be read.
+    """
+    given = replace(given, note=reporter.note)
+    if isinstance(given.task, str | os.PathLike) or is_task(given.task):
+        defined = [*OF_MODELS]
+        if given.kind in LEARNED and given.model == Trees.name and list_frames(given) is not None:
+            defined.remove("kind")
+        refuse(given, defined, "a task, which defines it: it is for a Keras model")
+    if isinstance(given.task, str | os.PathLike) and has_pairs(given.data) and not is_new_task(given.task):
+        given = replace(given, task=resolve_task(given, None))  # so that its file is executed only once
+    if isinstance(given.data, Split | ClientSource):
+        refuse_other_options(given, (), "this source of data")
+        task = resolve_task(given, None)
+        refuse_own_data(task)
+        yield task, add_test_set(task, given.data, given)
+        return
+    if given.data is None:
+        opening = _open_files(given, reporter)
+    elif (frames := list_frames(given)) is not None:
+        opening = _open_frames(given, frames, reporter)
+    else:
+        opening = _open_arrays(given)
+    with opening as found:
+        yield found
+
+
+def resolve_file_options(given: Given) -> DataOptions:
+    """Return the options for data in files, or for the task's own."""
+    if given.label_columns:
+        raise UsageError("label_column is a list: expected one name for data in files; the task names several columns")
+    options = detect_format(given.options, lambda: None if is_new_task(given.task) else resolve_task(given, None))
+    if given.test is None or options.test_share is not None or options.dataset is not None:
+        return options
+    return replace(options, test_share=0) if "test_share" in list_combinable(options.source()) else options
+
+
+@contextmanager
+def _open_files(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split | ClientSource]]:
+    options = resolve_file_options(given)
+    with _open_task(given, options, reporter) as task:
+        if is_model(given.task) and options.source() is None:
+            raise UsageError(f"a Keras model needs data: expected {RIGHT_DATA}, or a folder")
+        data = add_test_set(task, options.data(task, given.seed, reporter), given)
+        yield task, data
+    if isinstance(data, ClientSource):
+        TaskData(task, options).note_growth(data.notes, reporter.note)
+
+
+@contextmanager
+def _open_frames(
+    given: Given, frames: Mapping[str, Any], reporter: Reporter
+) -> Iterator[tuple[Task, Split | ClientSource]]:
+    options = resolve_frame_options(given)
+    with _open_task(given, options, reporter, frames) as task:
+        refuse_own_data(task)
+        tables = choose_source(options, task, given.seed, reporter, frames)
+        yield task, add_test_set(task, with_test_clients(tables, options.test_clients, given.seed), given)
+    TaskData(task, options, frames).note_growth(tables.notes, reporter.note)
+
+
+@contextmanager
+def _open_arrays(given: Given) -> Iterator[tuple[Task, Split | ClientSource]]:
+    what = "arrays or several label columns: expected files, or DataFrames with one label column"
+    refuse_other_options(given, {*ARRAY_OPTIONS, "test_last"}, what)
+    options, clients = given.options, list_clients(given)
+    if given.test is not None and options.test_share is None:
+        options = replace(options, test_share=0)
+    task = resolve_task(given, clients)
+    refuse_own_data(task)
+    inputs = Inputs(task, given.earlier_columns(task.name) if given.earlier_columns else ())
+    hold_out = choose_hold_out(options, given.seed, task)
+    if not hold_out.share:  # the ids of earlier data sets have this number
+        hold_out = replace(hold_out, together=TESTED)
+    source = MemorySource(inputs, clients, hold_out, are_owners=not is_pooled(given))
+    if is_pooled(given):
+        whole = convert_to_pair("data", given.data, given)
+        source.undivided = replace(inputs, remarks=Remarks()).example("data", *whole)
+    with TaskData(task, labels=source.list_labels()).explain_refusals():
+        yield task, add_test_set(task, with_test_clients(source, options.test_clients, given.seed), given, inputs)
+
+
+def _open_task(
+    given: Given, options: DataOptions, reporter: Reporter, frames: Mapping[str, Any] | None = None
+) -> AbstractContextManager[Task]:
+    """Open the task for data in files or DataFrames. It is generated if its name is new."""
+    if isinstance(given.task, str | os.PathLike):
+        name = format_task_argument(given.task)
+        return open_or_generate_task(name, options, reporter, frames, given.seed, given.model)
+    return open_existing_task(complete_model(given, frames), options, reporter, frames)

@@ -1,0 +1,99 @@
+"""Find the DataFrames that are read like the files of tables, and complete their options."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from edgetrain.common.options import list_texts
+from edgetrain.contracts.learners import Trees
+from edgetrain.datasets.from_options import (
+    wants_forecast,
+)
+from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.tables.frames import (
+    is_frame,
+    is_named,
+    join_columns,
+)
+from edgetrain.datasets.tables.with_trees import find_label_column
+from edgetrain.inputs.declarations import find_declared_kind
+from edgetrain.inputs.registry import list_readers
+from edgetrain.inputs.tables.positions import are_positions
+from edgetrain.sdk.arguments.arrays import ARRAY_OPTIONS, convert_to_pair, is_one_table, is_pair, name_parts
+from edgetrain.sdk.arguments.data_options import check_frame_options
+from edgetrain.sdk.arguments.given import LEARNED, Given, refuse
+from edgetrain.sdk.arguments.tasks import is_model, is_new_task, resolve_task
+from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.partition import CLIENTS
+
+
+def list_frames(given: Given) -> Mapping[str, Any] | None:
+    """Return DataFrames by name if they are raw rows: for a new task, for one that reads tables, or with options of tables.
+
+    For trees, `(x, y)` are raw rows, too.
+    """
+    parts = name_parts(given.data)
+    if not parts or given.label_columns:
+        return None
+    if all(map(is_pair, parts.values())) and (label := name_pair_labels(given, [*parts.values()])):
+        return {name: join_columns(name, part, label) for name, part in parts.items()}
+    if not all(map(is_frame, parts.values())):
+        return None
+    if is_new_task(given.task) or not ARRAY_OPTIONS.issuperset(given.options.given()):
+        return parts
+    if is_model(given.task) and given.input_kind is None:
+        return None
+    return parts if reads_tables(resolve_task(given, None)) else None
+
+
+def reads_tables(task: Task) -> bool:
+    """Return whether a task encodes raw rows or logs itself."""
+    return bool(columns_of(task)) or find_declared_kind(task) in list_readers("csv")
+
+
+def name_pair_labels(given: Given, pairs: Sequence[Sequence[Any]]) -> str | None:
+    """Return the name of the column `y`, if these pairs are raw rows for trees."""
+    if is_model(given.task) or given.label_columns:
+        return None
+    if is_new_task(given.task):
+        return given.options.label_column or Task.label_column if given.model == Trees.name else None
+    if not isinstance((task := resolve_task(given, None)).learner, Trees) or (columns := columns_of(task)) is None:
+        return None
+    is_raw = are_positions(columns.names) or all(is_named(pair[0]) for pair in pairs)
+    return given.options.label_column or find_label_column(task) if is_raw else None
+
+
+def resolve_frame_options(given: Given) -> DataOptions:
+    """Return the options for DataFrames of raw rows, with their defaults. Raises `UsageError` for one that does not fit."""
+    options = given.options
+    check_frame_options(options)
+    if given.kind in LEARNED and not is_model(given.task):
+        refuse(given, ("learn",), "kind=, which says the same: expected one of them")
+        options = replace(options, learn=LEARNED[given.kind])
+    if given.test is not None and options.test_share is None:
+        options = replace(options, test_share=0)
+    if options.clients is not None:
+        return options
+    if is_one_table(given.data) and options.client_column is None and not _is_one_series(given):
+        return replace(options, clients=CLIENTS)
+    refuse(given, ("alpha",), "data that are divided among clients already")
+    return options
+
+
+def _is_one_series(given: Given) -> bool:
+    """Return whether a single table is a forecast's, which is not divided among made-up clients."""
+    if is_new_task(given.task) or (is_model(given.task) and given.input_kind is None):
+        return wants_forecast(given.options.ahead, None)
+    return wants_forecast(given.options.ahead, resolve_task(given, None))
+
+
+def complete_model(given: Given, frames: Mapping[str, Any] | None) -> Task:
+    """Return the task of a `Task` or a Keras model. A model of plain rows gets its width and its classes from DataFrames."""
+    if frames is None or not is_model(given.task) or given.input_kind is not None or given.options.no_header:
+        return resolve_task(given, None)
+    ignored = [*list_texts(given.options.ignore_column)]
+    clients = {}
+    for name, frame in frames.items():
+        used = frame.drop(columns=ignored, errors="ignore")  # the reader refuses a name that no column has
+        clients[name] = convert_to_pair(f"client {name}", used, given)
+    return resolve_task(given, clients)

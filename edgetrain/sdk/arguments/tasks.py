@@ -1,0 +1,116 @@
+"""Find the task that the argument `task` means: a name, a file, a `Task` or a Keras model."""
+
+import inspect
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.phases import shown
+from edgetrain.common.text.answers import answers_among, in_order, one_spelling
+from edgetrain.contracts import TaskOrigin, TaskSpec
+from edgetrain.contracts.learners import Linear, Trees
+from edgetrain.datasets.tables.frames import (
+    convert_labels,
+    convert_to_array,
+    is_frame,
+)
+from edgetrain.errors import TaskNotFound, UsageError
+from edgetrain.inputs.base import InputSettings
+from edgetrain.sdk.arguments.given import RIGHT_DATA, Given
+from edgetrain.sdk.session import format_task_argument
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.files.loading import task_of_model
+from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, get_task_lazily
+
+#: The name of the task of a Keras model in a simulation.
+UNNAMED: Final = "model"
+
+
+def task_named(model: Any, spec: TaskSpec) -> Task:
+    """Return the task for a name, a file or a Keras model that was trained with this spec."""
+    return resolve_task(Given(task=model, labels=spec.labels, kind=spec.kind, example=spec.x.shape), None)
+
+
+def is_model(task: Any) -> bool:
+    """Return whether the argument `task` is a Keras model, or a function that builds one."""
+    return callable(task) and not is_task(task)
+
+
+def is_new_task(task: Any) -> bool:
+    """Return whether the argument `task` is the name of a task that is generated from the data."""
+    return isinstance(task, str | os.PathLike) and choose_new_task_file(format_task_argument(task)) is not None
+
+
+def is_task(value: Any) -> bool:
+    """Return whether the value is a `Task`, or a subclass of it."""
+    return isinstance(value, Task) or (inspect.isclass(value) and issubclass(value, Task))
+
+
+def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> Task:
+    """Return the task. Examples in memory complete a Keras model: its input's shape, and the names of its classes."""
+    model = given.task
+    if isinstance(model, str | os.PathLike):
+        return get_task_lazily(format_task_argument(model), given.note)
+    if is_task(model):
+        return model if isinstance(model, Task) else model()
+    if hasattr(model, "state_dict") or hasattr(model, "get_params"):
+        raise TaskNotFound(
+            f"the task is {type(model).__name__}, which is not a Keras model: expected a file with initial_weights, train and "
+            'evaluate (docs/own_trainer.md), as in edgetrain.simulate("trainer.py", data=parts)'
+        )
+    if isinstance(model, Trees):
+        raise TaskNotFound(
+            'the task is Trees, which belongs into a task\'s file: edgetrain.simulate("NAME", model="trees", data=(x, y)) writes one'
+        )
+    if not callable(model):
+        raise TaskNotFound(
+            f'the task is {type(model).__name__}: expected a name, a task\'s file or a Keras model, as in edgetrain.simulate("digits") or '
+            f"edgetrain.simulate(keras_model, {RIGHT_DATA})"
+        )
+    if not isinstance(given.learner, Linear | None):
+        raise UsageError(f"learner is {given.learner!r}: expected edgetrain.Linear() for a Keras model")
+    if not isinstance(given.input_kind, InputSettings | None):
+        raise UsageError(f"input_kind is {given.input_kind!r}: expected one of edgetrain.inputs, such as Arrays()")
+    name, labels, example, origin = given.name or UNNAMED, given.labels, given.example, None
+    check_name_is_free(name, "name")
+    if clients:
+        ys = [convert_labels(f"client {client}", part[1]) for client, part in clients.items()]
+        example = _example_shape(*next(iter(clients.items())))
+        if labels is None and any(y.dtype.kind in "US" for y in ys):
+            labels = _collect_classes(ys)
+            origin = TaskOrigin(kind="clients")
+        elif labels is None and given.label_columns:
+            labels = given.label_columns
+    with shown(given.note, name, is_continued=True):
+        return task_of_model(
+            model,
+            name,
+            example,
+            labels=None if labels is None else tuple(labels),
+            kind=given.kind,
+            class_weight=given.class_weight,
+            learner=given.learner,
+            input_kind=given.input_kind,
+            task_origin=origin,
+        )
+
+
+def _example_shape(client: str, part: Sequence[Any]) -> tuple[int, ...]:
+    """Return the shape of a client's examples, which does not depend on the order of their names."""
+    x = part[0]
+    if is_frame(x):
+        return (len(x.columns),)
+    arrays = x.values() if isinstance(x, Mapping) and x else [x]
+    shapes = [convert_to_array(f"client {client}: x", array).shape[1:] for array in arrays]
+    return (
+        (*shapes[0][:-1], sum(shape[-1] if shape else 1 for shape in shapes)) if isinstance(x, Mapping) else shapes[0]
+    )
+
+
+def _collect_classes(ys: Sequence[Any]) -> list[str]:
+    """Return the classes of clients' labels. If these spell yes and no in several ways, each is one class."""
+    texts = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
+    names = {*one_spelling(texts).values()}
+    return in_order(names) if len(names) < len(texts) and len(answers_among(names)) == len(names) else texts

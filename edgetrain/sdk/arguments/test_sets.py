@@ -1,0 +1,72 @@
+"""Add the argument `test` to a source of data."""
+
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.arrays.in_memory import ArraySource, WithTestSet
+from edgetrain.datasets.from_options import (
+    open_named_data,
+)
+from edgetrain.datasets.named_inputs import Inputs, input_names
+from edgetrain.datasets.public.source import PublicSource
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.datasets.tables.frames import (
+    is_frame,
+    join_columns,
+)
+from edgetrain.datasets.tables.rows import TableSource
+from edgetrain.errors import UsageError
+from edgetrain.sdk.arguments.arrays import convert_to_pair
+from edgetrain.sdk.arguments.given import Given
+from edgetrain.sdk.arguments.tables import name_pair_labels, reads_tables
+from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.partition import Split
+
+
+def add_test_set(
+    task: Task, data: Split | ClientSource, given: Given, inputs: Inputs | None = None
+) -> Split | ClientSource:
+    """Add the test set, whose names mean the same as those of the clients' data. `inputs` has converted these, if they are in memory."""
+    if given.test is None:
+        return data
+    if isinstance(data, Split | PublicSource) or task.kind == "detection":
+        raise UsageError(f"test= cannot be combined with these data of task {task.name}, which have their own test set")
+    if isinstance(data, TableSource) and given.earlier_columns:
+        data.earlier_columns = given.earlier_columns(task.name)
+    if is_frame(given.test) and isinstance(data, TableSource):
+        return WithTestSet(task, data, data.encode_table(data.read_frame("test", given.test)))
+    if is_frame(given.test) and reads_tables(task) and not columns_of(task):
+        return WithTestSet(task, data, _read_test_recording(task, given))
+    x, y, *weights = convert_to_pair("test", given.test, given)
+    if weights:
+        raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
+    if isinstance(data, TableSource):
+        if label := name_pair_labels(replace(given, task=task), [(x, y)]):
+            table = data.read_frame("test", join_columns("test", (x, y), label))
+            return WithTestSet(task, data, data.encode_table(table))
+        inputs = Inputs(task, columns=data.inputs.columns)
+    elif isinstance(data, ArraySource) and data.columns:
+        inputs = inputs or Inputs(task, data.columns)
+    elif is_frame(x) and not (isinstance(data, ArraySource) or columns_of(task) or input_names(task)):
+        raise UsageError(
+            "test is a DataFrame, but the data are files: expected test=(x, y) with arrays in the order of their columns"
+        )
+    return WithTestSet(task, data, (inputs or Inputs(task)).example("test", x, y))
+
+
+def _read_test_recording(task: Task, given: Given) -> tuple[Any, Any]:
+    """Return the examples and labels that the task's kind of input cuts from the DataFrame `test`."""
+    options = given.options
+    column = options.client_column if options.client_column in given.test.columns else None
+    options = replace(options, clients=None, alpha=None, client_column=column, test_share=0)
+    source = open_named_data(options, task=task, frames={"test": given.test}).source(task)
+    parts = [*source]
+    if not parts:
+        raise UsageError(". ".join(["test has no examples: expected at least one", *source.notes]))
+    for note in source.notes:
+        if given.note is not None:
+            given.note(f"test: {note}")
+    return np.concatenate([part.x[:] for part in parts]), np.concatenate([part.y for part in parts])
