@@ -90,16 +90,16 @@ def halve(table):
 
 @pytest.fixture
 def read(tmp_path, monkeypatch):
-    """Return a function that generates a task in a new folder, and returns its classes and its examples."""
+    """Return a function that generates a task in a new folder, and returns its source and its examples."""
     ROWS[:30].to_csv(tmp_path / "public.csv", index=False)
 
     def read_examples(**arguments):
         folder = tmp_path / str(len([*tmp_path.iterdir()]))
         folder.mkdir()
         monkeypatch.chdir(folder)
-        with task_and_data(gather_arguments(task="trial", seed=2, **arguments), SILENT) as (task, source):
+        with task_and_data(gather_arguments(task="trial", seed=2, **arguments), SILENT) as (_, source):
             parts = [(part.client, part.split, part.x[:].tobytes(), part.y.tolist()) for part in source]
-            return task.kind, task.labels, parts
+            return Path("trial.py").read_text(), parts
 
     return read_examples
 
@@ -107,7 +107,7 @@ def read(tmp_path, monkeypatch):
 def mark(name):
     """Tasks for logs have Keras models."""
     is_log = name in CASES and "window" in CASES[name].others
-    return pytest.param(name, marks=[pytest.mark.tensorflow] if is_log else [])
+    return pytest.param(name, marks=[pytest.mark.tensorflow, pytest.mark.slow] if is_log else [])
 
 
 @pytest.mark.parametrize("name", [*map(mark, TAKEN)])
