@@ -11,6 +11,7 @@ from typer.core import TyperCommand
 
 from edgetrain.cli import advice, console, failures
 from edgetrain.cli.groups import Group
+from edgetrain.common.entrances import enter_command
 from edgetrain.errors import Interrupted
 
 VERBOSE = "--verbose"
@@ -57,7 +58,8 @@ class Application(Group):
         before = advice.RUNNING.set(None)
         was_verbose = console.IS_VERBOSE.set(verbose)
         try:
-            returned = super().main(words, prog_name, complete_var, False, windows_expand_args, **extra)
+            with enter_command():
+                returned = super().main(words, prog_name, complete_var, False, windows_expand_args, **extra)
         except Exception as error:
             code = report(error, verbose=verbose, as_json=as_json)
         else:

@@ -3,8 +3,10 @@
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from functools import wraps
 from typing import TYPE_CHECKING, Final, Protocol
 
+from edgetrain.common.entrances import REWORDING
 from edgetrain.common.phases import on_standard_error
 from edgetrain.common.text.brevity import Detail
 from edgetrain.common.text.printable import printable
@@ -76,6 +78,24 @@ def note_verdict(reporter: Reporter, verdict: "Verdict | None", *, is_promoted: 
         reporter.note(sentence)
 
 
+class _Reworded:
+    """Passes notes to another reporter, in the words of the program's call that is running."""
+
+    def __init__(self, reporter: Reporter) -> None:
+        @wraps(reporter.note)  # with the mark of `on_standard_error`
+        def note(text: str, /) -> None:
+            reword = REWORDING.get()
+            reporter.note(text if reword is None else reword(text))
+
+        self.note, self._reporter = note, reporter
+
+    def counting(self, title: str) -> AbstractContextManager[Counter]:
+        """See `Reporter`."""
+        return self._reporter.counting(title)
+
+
 def choose_reporter(progress: bool | Reporter) -> Reporter:
     """Return the reporter for the argument `progress`."""
-    return (Bars() if progress else SILENT) if isinstance(progress, bool) else progress
+    if isinstance(progress, bool):
+        return _Reworded(Bars()) if progress else SILENT
+    return _Reworded(progress)

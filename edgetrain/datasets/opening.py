@@ -162,7 +162,7 @@ class Folder:
         if task is None and self.has_images_or_tables():
             raise DataFileInvalid(
                 f"{self.path} has both tables and images in folders, and no task says which are the data: expected "
-                f"{option('csv')} or {option('images')}, in Python as in data=edgetrain.DataOptions(images=...)"
+                f"{option('csv')} or {option('images')}"
             )
         return found[0]
 

@@ -17,8 +17,10 @@ from edgetrain.sdk.cloud.clouds import (
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect as connect_federation
 from edgetrain.sdk.deployment import Deployment
+from edgetrain.sdk.wording.boundary import word_for_python
 
 
+@word_for_python()
 def connect(
     cloud: Literal["local", "aws"] | None = None,
     *,
@@ -48,6 +50,7 @@ def connect(
     return Deployment(lambda: connection, choose_reporter(progress))
 
 
+@word_for_python()
 def up(
     data_dir: str | Path | None = None,
     *,
@@ -89,6 +92,7 @@ def up(
     return Deployment(lambda: connection, reporter)
 
 
+@word_for_python()
 def down(data_dir: str | Path | None = None) -> None:
     """Stop the embedded cloud of a data directory, if one runs. Its data stay."""
     from edgetrain.deployment import process

@@ -17,11 +17,13 @@ from edgetrain.sdk.schedules.public import Schedules
 from edgetrain.sdk.session import Session
 from edgetrain.sdk.sites.public import Sites
 from edgetrain.sdk.users.public import Users
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
 
 
+@word_for_python()
 class Deployment(PredictionMethods, RunMethods, DataMethods, CloudMethods):
     """Edgetrain in a cloud, embedded or on AWS. `edgetrain.connect` and `edgetrain.up` return it.
 

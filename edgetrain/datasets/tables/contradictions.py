@@ -1,5 +1,7 @@
 """Refuse options for tables that contradict an existing task."""
 
+import shlex
+
 from edgetrain.common.text.names import plain
 from edgetrain.common.text.option_words import option
 from edgetrain.datasets.tables.files import TableOptions
@@ -35,15 +37,19 @@ def check_columns(task: Task, form: Form, options: TableOptions) -> None:
     for name in options.texts:
         if not isinstance(inputs.get(plain(name)), Text):
             raise UsageError(
-                f"--text-column {name} is for a new task: task {task.name} has no such column of text{again}"
+                f"--text-column {shlex.quote(name)} is for a new task: task {task.name} has no such column of text{again}"
             )
     for name in options.kept:
         column = inputs.get(plain(name))
         if column is None and plain(name) in map(plain, form.learned):
-            raise UsageError(f"--keep-column {name} names the label, which is never an input: expected another column")
+            raise UsageError(
+                f"--keep-column {shlex.quote(name)} names the label, which is never an input: expected another column"
+            )
         if inputs and (column is None or (isinstance(column, Date) and TREND not in column.parts)):
             what = "the column to those" if column is None else "the year to its parts in the file"
-            raise UsageError(f"--keep-column {name} is for a new task: add {what} of task {task.name}{again}")
+            raise UsageError(
+                f"--keep-column {shlex.quote(name)} is for a new task: add {what} of task {task.name}{again}"
+            )
 
 
 def check_label_column(task: Task, table: Table, name: str) -> None:

@@ -1,5 +1,6 @@
 """Encode labelled tables as a task's examples, and check that each fits the task and the first table."""
 
+import shlex
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -173,7 +174,7 @@ class TableEncoder:
             if name and self.form.columns is None and self._tables.options.owner is None:
                 raise DataFileInvalid(
                     f"{table.where}: {name} would be an input, but {IS_CLOCK}: expected {len(places)} columns besides it, or "
-                    f"--keep-column {name}"
+                    f"--keep-column {shlex.quote(name)}"
                 )
             table.notes.append(
                 (f"The task takes {table.describe_column(place)} as an input, but {IS_CLOCK}", table.name)

@@ -2,6 +2,7 @@
 
 import hashlib
 import secrets
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -132,7 +133,7 @@ def derive_survey(
     columns = list_public_columns(public) if columns is None else columns
     of_label = next((column for column in columns if plain(column.name) == plain(label)), None)
     if isinstance(of_label, Text):
-        raise UsageError(f"--text-column {label} names the label: expected another one, or --label-column")
+        raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another one, or --label-column")
     classes = tuple(of_label.values) if isinstance(of_label, Category) else public.classes
     if (of_label is None) != bool(public.classes) or len(classes) == 1:
         raise UsageError(

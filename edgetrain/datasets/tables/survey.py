@@ -1,5 +1,6 @@
 """Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
 
+import shlex
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -109,7 +110,7 @@ def survey_tables(
             inputs = [at for at in places if at != place and table.names[at]]
             if place in free:
                 raise DataFileInvalid(
-                    f"--text-column {labels.name} names the label: expected another one, or --label-column"
+                    f"--text-column {shlex.quote(labels.name)} names the label: expected another one, or --label-column"
                 )
             is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, place)
             surveys = [ColumnSurvey(table.names[at], at in kept, at in free) for at in inputs]
@@ -196,7 +197,7 @@ def _propose_column(survey: ColumnSurvey, buckets: int, max_categories: int) -> 
     proposal = survey.proposal(buckets, max_categories)
     if survey.is_kept and proposal == TOO_MANY_VALUES:
         raise DataFileInvalid(
-            f"--keep-column {survey.name} has too many categories: expected at most {REMEMBERED:,}; "
+            f"--keep-column {shlex.quote(survey.name)} has too many categories: expected at most {REMEMBERED:,}; "
             "merge the rare ones, or use --text-column to learn from its words"
         )
     return proposal

@@ -18,7 +18,7 @@ PROBLEMS: Final[dict[DeviceProblem, str]] = {
     "download_failed": "the download of its version failed, and is retried",
     "rollout_outdated": "it rejects the roll-out as older than one that it has seen: after a restored backup, roll out again",
     "rollout_invalid": "it rejects the roll-out, which its publisher has not signed for it: after a change of key, enrol it again",
-    "own_model": "its owner runs another version with --model",
+    "own_model": "its owner runs another version with `device run --model`",
 }
 CAUSES: Final[dict[RefusalCause, str]] = {
     "missing_columns": "missing columns",

@@ -1,6 +1,7 @@
 """Tell a table's measured columns from row numbers and ids, and choose those of a task that describes no `columns`."""
 
 import re
+import shlex
 from collections.abc import Collection, Sequence
 from typing import Final
 
@@ -78,7 +79,7 @@ def plain_inputs(table: Table, places: Sequence[int], count: int, task: str, kep
             raise DataFileInvalid(
                 f"{table.where}: {table.describe_column(place)} would be an input, but {not_measured(table, place, is_strict=True)}: "
                 f"expected {count} columns besides it, "
-                f"or {f'--keep-column {table.names[place]}' if table.names[place] else 'a name for it'}"
+                f"or {f'--keep-column {shlex.quote(table.names[place])}' if table.names[place] else 'a name for it'}"
             )
     return chosen
 

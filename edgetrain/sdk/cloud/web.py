@@ -5,12 +5,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edgetrain.common.text.paths import from_home
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import PublishedDocument
     from edgetrain.sdk.session import Session
 
 
+@word_for_python()
 class Web:
     """The files of the web app. Every method raises `NotDeployed` if the deployment has no web site."""
 

@@ -7,12 +7,14 @@ from typing import Any, Final, Literal
 from edgetrain.datasets.owners import format_client_id
 from edgetrain.datasets.tables.frames import convert_to_array
 from edgetrain.errors import UsageError
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.partition import ALPHA, dirichlet, groups_of, iid, shards
 
 SHARDS: Final = 2
 EXAMPLE: Final = 'as in edgetrain.partition(x, y, clients=100, method="dirichlet", alpha=0.3)'
 
 
+@word_for_python()
 def partition(
     x: Any,
     y: Any,

@@ -18,8 +18,10 @@ from edgetrain.models.detection import drawing
 from edgetrain.sdk.detection.boxes import label_detections
 from edgetrain.sdk.feedback.documents import ObjectDocument
 from edgetrain.sdk.models.documents import DetectedDocument
+from edgetrain.sdk.wording.boundary import word_for_python
 
 
+@word_for_python()
 class LocalDetector:
     """A downloaded version of a detector, which runs in this process."""
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
 from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Decision, FeedbackStatus, ObjectRow
@@ -40,6 +41,7 @@ class CorrectedImage:
     image: bytes = field(repr=False)
 
 
+@word_for_python()
 class Feedback:
     """Images whose detections people or devices have corrected (docs/central.md#feedback). `Deployment.train` uses the accepted ones.
 

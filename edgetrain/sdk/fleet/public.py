@@ -4,6 +4,8 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
+from edgetrain.sdk.wording.boundary import word_for_python
+
 if TYPE_CHECKING:
     from edgetrain.contracts.devices import EnrolmentDocument
     from edgetrain.sdk.fleet.documents import (
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
     from edgetrain.server.state.fleet.tickets import TicketStore
 
 
+@word_for_python()
 class Devices:
     """Enrolled devices (docs/devices.md). `Deployment.models.rollout` chooses the version that they run."""
 

@@ -62,6 +62,7 @@ from edgetrain.sdk.models.exports import EXPORT_FOLDER, ONNX_FILES, Exporter, No
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.live_comparison import NotComparable, measure_by_names
 from edgetrain.server.state.trainer_files import delivery_from
 from edgetrain.storage.base import parse_record
@@ -76,6 +77,7 @@ OWNER: Final = "local"
 NO_HOLD_OUT: Final = HoldOut(0, 0)
 
 
+@word_for_python()
 def evaluate(
     model: str | Path, data: LabelledLike | None = None, **options: Unpack[EvaluateOptions]
 ) -> EvaluationDocument:
@@ -93,7 +95,7 @@ def evaluate(
     found = sorted(folder.glob(f"models/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [*folder.glob(keys.SPEC_FILE)]
     if len(found) != 1:
         raise UsageError(
-            f"{model} has no {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --save`"
+            f"{model} has no {keys.SPEC_FILE}: expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
         )
     buckets = folder / "data", folder / "models"
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None

@@ -24,7 +24,7 @@ from edgetrain.storage.base import ObjectStore, find_record, open_verified, read
 
 #: The most images for calibration.
 CALIBRATION: Final = 100
-REMEDY: Final = "name a folder of typical images with --pictures DIR, in Python with pictures=DIR"
+REMEDY: Final = "name a folder of typical images with --pictures DIR"
 
 
 @dataclass(frozen=True)

@@ -28,6 +28,7 @@ from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.recording_notes import RecordingNotes
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
@@ -112,6 +113,7 @@ class Predictions:
                 yield [*place, step, labels[values.index(max(values))], *(f"{value:.7g}" for value in values)]
 
 
+@word_for_python()
 def predict(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
     """Apply a model to new rows, arrays, images, logs or sounds, on this machine. They are read and encoded as its training data were.
 
@@ -155,7 +157,8 @@ def _find_model_folder(model: str | Path) -> Path:
         raise UsageError(without_onnx(f"the task in {model}", "download or simulate it again, by its file"))
     if len(found) != 1 or not any(found[0].with_name(name).is_file() for name in (keys.SPEC_FILE, keys.DETECTOR_FILE)):
         raise UsageError(
-            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --save`"
+            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: "
+            "expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
         )
     return found[0].parent
 

@@ -14,6 +14,7 @@ from edgetrain.contracts.trainers import without_keras
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
     from edgetrain.server.state.fleet.rollouts import Rollouts
 
 
+@word_for_python()
 class Models:
     """The published versions of all tasks. `task` is a task's name or file, and `version` is by default the newest."""
 

@@ -5,12 +5,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edgetrain.errors import UsageError
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.sdk.privacy.documents import PrivacyDocument
     from edgetrain.sdk.session import Session
 
 
+@word_for_python()
 class Privacy:
     """Differential privacy over all runs on a task's data (docs/privacy.md). A run is private with `epsilon=`."""
 

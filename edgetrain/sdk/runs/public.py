@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Literal
 from edgetrain import keys
 from edgetrain.common.reporter import note_verdict
 from edgetrain.errors import UsageError
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.errors import EdgetrainError
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from edgetrain.server.state.starting import StartedRun
 
 
+@word_for_python()
 class Run:
     """A federated run in a deployment. It continues if your program ends; `Deployment.run` finds it again.
 
@@ -137,6 +139,7 @@ class Run:
         )
 
 
+@word_for_python()
 class Training:
     """A central training in a deployment. It continues if your program ends.
 

@@ -27,6 +27,7 @@ from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.personal_models import PersonalModels
 
 
+@word_for_python()
 class Result:
     """A finished run. `simulate` and `Run.wait` return it.
 

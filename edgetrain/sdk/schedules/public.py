@@ -6,12 +6,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
 from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.validation.run_options import RunOptions
 
 if TYPE_CHECKING:
     from edgetrain.contracts.schedules import Attempt, ScheduleEntry, SchedulesDocument
 
 
+@word_for_python()
 class Schedules:
     """Schedules, which the cloud runs by itself (docs/runs.md#retrain-on-a-schedule). A task has one to retrain, and one to measure."""
 

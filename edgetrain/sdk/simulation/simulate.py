@@ -60,6 +60,7 @@ from edgetrain.sdk.simulation.kept_files import (
 )
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.sdk.tasks.growth_advice import TaskData
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.history.reading import read_facts
 from edgetrain.server.history.rounds import FinishedRound, RunHistory
 from edgetrain.server.reports.baselines import list_lines
@@ -83,6 +84,7 @@ from localcloud.system import allow_many_files
 OUTPUTS = Outputs("data", "runs", "models", "ledger", "simulation")
 
 
+@word_for_python()
 def simulate(
     task: TaskLike,
     *_unnamed: Never,
@@ -179,7 +181,7 @@ def simulate(
     """
     parameters = select_arguments(locals())
     refuse_unnamed(_unnamed, "simulate(keras_model")
-    reporter = choose_reporter(progress) if say is None else Notes(say)
+    reporter = choose_reporter(progress if say is None else Notes(say))
     run_options = {**options, "seed": seed, "strategy": strategy}
     data_options = {name: run_options.pop(name) for name in DATA_OPTIONS if name in options}
     # What needs no task is refused before the task is built. StartRun checks the rest.
@@ -351,8 +353,8 @@ def _note_result(result: Result, spec: TaskSpec, index: DataIndex, reporter: Rep
 def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
     if (size := estimate_kept_bytes(run)) > MAX_SILENT_BYTES:
         reporter.note(
-            f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. --save (save= in "
-            "Python) keeps only the model, the history and the report."
+            f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. --save "
+            "keeps only the model, the history and the report."
         )
 
 

@@ -32,8 +32,10 @@ from edgetrain.sdk.sites.in_account import InAccount
 from edgetrain.sdk.sites.log import newest_programs, read_log
 from edgetrain.sdk.sites.new_policy import write_first_policy
 from edgetrain.sdk.sites.pinning import set_peer
+from edgetrain.sdk.wording.boundary import word_for_python
 
 
+@word_for_python("site")
 class Site:
     """A site as its owner sees it (docs/sites.md). `edgetrain.new_site` and `edgetrain.open_site` return it.
 
@@ -357,6 +359,7 @@ class Site:
             )
 
 
+@word_for_python("site")
 def open_site(
     file: str | Path = POLICY_FILE,
     *,
@@ -378,6 +381,7 @@ def open_site(
     return Site(from_home(file), choose_data_dir(data_dir), stack, choose_reporter(progress))
 
 
+@word_for_python("site")
 def new_site(
     invitation: str | Path | Invitation,
     data: str | Path | Mapping[str, str | Path],

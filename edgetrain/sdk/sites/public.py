@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Literal
 from edgetrain import limits
 from edgetrain.errors import SiteInvalid, TaskNotFound, UsageError
 from edgetrain.ids import is_id
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Description, Invitation, SiteRow
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from edgetrain.tasks.base import Task
 
 
+@word_for_python()
 class Sites:
     """Data owners that train in their own accounts, or on their own servers (docs/sites.md). `federate(task, sites=[...])` runs them."""
 

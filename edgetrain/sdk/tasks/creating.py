@@ -21,9 +21,12 @@ from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.base import InputKind
 from edgetrain.inputs.registry import KINDS, choose_kind, list_formats
+from edgetrain.sdk.arguments.data_options import check_frame_options
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.files.new_task import choose_file, note_hidden_module, write_task
 
 
+@word_for_python()
 def new_task(
     name: str,
     *,
@@ -108,7 +111,9 @@ def _choose_kind_of_sample(sample: Any, name: str | None, options: DataOptions) 
     if not is_frame(sample) and not isinstance(sample, str | os.PathLike):
         raise UsageError(f"the sample is of type {type(sample).__name__}: expected a file, a folder or a DataFrame")
     formats = ["csv"]
-    if not is_frame(sample):
+    if is_frame(sample):
+        check_frame_options(options)
+    else:
         folder = open_folder(from_home(sample))
         formats = folder.formats() or [folder.format()]
         if name is None and folder.has_images_or_tables():

@@ -1,6 +1,7 @@
 """Update a generated task with new classes, categories and columns (ADR 65)."""
 
 import os
+import shlex
 import stat
 import tempfile
 from collections.abc import Callable, Sequence
@@ -33,11 +34,13 @@ from edgetrain.sdk.documents import TaskUpdateDocument
 from edgetrain.sdk.session import format_task_argument
 from edgetrain.sdk.tasks.growth_advice import TaskData, describe_edits, describe_growth
 from edgetrain.sdk.tasks.proposals import check_learned
+from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task, advise_generating, columns_of
 from edgetrain.tasks.files.loading import task_of_file
 from edgetrain.tasks.registry import get_task_lazily
 
 
+@word_for_python()
 def update_task(
     task: str | os.PathLike[str],
     *,
@@ -194,7 +197,7 @@ def _add_named_values(task: Task, options: DataOptions, growth: Growth, note: Ca
         old = inputs.get(plain(column.name))
         if plain(column.name) == plain(label):
             if isinstance(column, Text):
-                raise UsageError(f"--text-column {label} names the label: expected another column")
+                raise UsageError(f"--text-column {shlex.quote(label)} names the label: expected another column")
             classes = tuple(column.values) if isinstance(column, Category) else classes
         elif old is None:
             if not isinstance(column, Text) or _list_new([column.name], [one.name for one in growth.columns]):

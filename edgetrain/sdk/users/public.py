@@ -5,6 +5,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain.errors import UsageError
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.contracts.changes import ChangesDocument
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 Role = Literal["reviewer", "admin", "operator"]
 
 
+@word_for_python()
 class Users:
     """The accounts of the web app and the API (docs/api.md). Every method raises `NotDeployed` if the API is not deployed.
 

@@ -1,19 +1,16 @@
 """The documentation matches the project: commands can be parsed, links are valid, and help is complete."""
 
-import ast
 import configparser
 import json
 import os
 import re
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
-import typer
 
-from edgetrain.cli.app import app
+from tests.helpers.cli.parsing import ROOT_COMMAND, Line, calls, complaints
 from tests.helpers.project import ROOT, tracked_files
 from tools import commands as commands_page
 from tools.examples import example_files
@@ -25,18 +22,7 @@ SOURCES = [
     for path in tracked_files()
     if path.suffix in {".py", ".ts", ".html"} and not {"tests", "node_modules"} & set(path.parts)
 ]
-ROOT_COMMAND = typer.main.get_command(app)
-#: A placeholder for a reader's own value: RUN, PATH_OF_THIS_CHECKOUT, {name}, ${name}.
-PLACEHOLDER = re.compile(r"(^|=)(?:[A-Z][A-Z0-9_-]*|\$?\{.*\})$")
 FENCE = re.compile(r"^( *)```(\w*)\n(.*?)^ *```$", re.M | re.S)
-
-
-class Line(NamedTuple):
-    """A command line in a text. In a block it must be complete; in a sentence, arguments may be missing."""
-
-    where: str
-    text: str
-    is_complete: bool
 
 
 # --- command lines
@@ -49,79 +35,6 @@ def lines_of_page(where: str, text: str) -> Iterator[Line]:
     prose = FENCE.sub("", text)
     yield from (Line(where, line.strip(), True) for line in re.findall(r"^ {4}(?=edgetrain )(.*)$", prose, re.M))
     yield from (Line(where, line, False) for line in re.findall(r"`(edgetrain [^`]+)`", prose))
-
-
-def lines_of_source(where: str, text: str) -> Iterator[Line]:
-    texts = list(texts_of_python(text)) if where.endswith(".py") else [text]
-    for part in texts:
-        yield from (Line(where, " ".join(line.split()), False) for line in re.findall(r"`(edgetrain [^`]+)`", part))
-
-
-def texts_of_python(text: str) -> Iterator[str]:
-    """Yield the comments, and each string as it is printed, with {} for inserted values."""
-    yield "\n".join(re.findall(r"#.*", text))
-    inner = set()
-    for node in ast.walk(ast.parse(text)):
-        if isinstance(node, ast.JoinedStr):
-            inner |= set(map(id, node.values))
-            yield "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
-        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in inner:
-            yield node.value
-
-
-def calls(line: str) -> Iterator[list[str]]:
-    """Yield the arguments of each call of `edgetrain` in a line of shell."""
-    for inner in re.findall(r"\$\((edgetrain [^()]+)\)", line):
-        yield from calls(inner)
-    lexer = shlex.shlex(re.sub(r"\$\([^()]*\)", "X", line), posix=True, punctuation_chars=True)
-    lexer.whitespace_split = True
-    try:
-        words = list(lexer)
-    except ValueError:  # a line of prose, or a part of a longer text
-        return
-    simple: list[str] = []
-    for word in [*words, ";"]:
-        if not set(word) <= set("();<>|&"):
-            simple.append(word)
-            continue
-        if simple[:2] == ["sudo", "-u"]:
-            del simple[:3]
-        if simple and simple[0].rpartition("/")[2] == "edgetrain":
-            yield simple[1:]
-        simple = []
-
-
-def complaint(words: list[str], *, is_complete: bool) -> str | None:
-    """Return the error of the command line's own parser for a call, or None. Nothing is executed."""
-    words = [word for word in words if word not in {"--verbose", "...", "…"}]
-    words = [PLACEHOLDER.sub(r"\g<1>1", word) for word in words]
-    command: Any = ROOT_COMMAND
-    while hasattr(command, "commands") and words and not words[0].startswith("-"):
-        if words[0] == "1":
-            return None  # `edgetrain COMMAND`
-        if words[0] not in command.commands:
-            return f"no such command: {words[0]}"
-        command, words = command.commands[words[0]], words[1:]
-    if command is ROOT_COMMAND:
-        return None
-    try:
-        command.make_context("edgetrain", words)
-    except typer.Exit:
-        return None
-    except Exception as error:
-        sentence = error.format_message() if hasattr(error, "format_message") else str(error)
-        lacks = sentence.startswith("Missing ") or sentence.endswith("requires an argument.")
-        return None if lacks and not is_complete else sentence
-    return None
-
-
-def complaints(lines: Iterator[Line]) -> list[str]:
-    return [
-        f"{line.where}: {line.text}: {found}"
-        for line in lines
-        for words in calls(line.text)
-        if (found := complaint(words, is_complete=line.is_complete))
-    ]
 
 
 @pytest.fixture(autouse=True)
@@ -140,13 +53,6 @@ def test_commands_in_notebooks_parse() -> None:
     for path in NOTEBOOKS:
         cells = json.loads((ROOT / path).read_text())["cells"]
         assert complaints(line for cell in cells for line in lines_of_page(str(path), "".join(cell["source"]))) == []
-
-
-def test_commands_in_messages_comments_and_the_web_app_parse() -> None:
-    texts = {str(path): (ROOT / path).read_text() for path in SOURCES}
-    lines = [line for where, text in texts.items() if "edgetrain " in text for line in lines_of_source(where, text)]
-    assert len(lines) > 100
-    assert complaints(iter(lines)) == []
 
 
 @pytest.mark.parametrize(

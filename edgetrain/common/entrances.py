@@ -1,0 +1,26 @@
+"""Whether the user came by a command or by a Python program, which decides how advice is worded."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Final
+
+#: Rewords a message for the program's call that is running, if there is one.
+REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=None)
+#: An item for each running command. It is not a context variable, because a command's threads belong to it, too.
+_COMMANDS: Final[list[None]] = []
+
+
+@contextmanager
+def enter_command() -> Iterator[None]:
+    """Keep the words of the command line in all messages during the block."""
+    _COMMANDS.append(None)
+    try:
+        yield
+    finally:
+        _COMMANDS.pop()
+
+
+def is_command_running() -> bool:
+    """Return whether this process is executing a command."""
+    return bool(_COMMANDS)

@@ -1,0 +1,150 @@
+"""Reword the errors, notes and verdicts of the API's functions, if a program has called them, and not a command."""
+
+import inspect
+import os
+from collections.abc import Callable, Generator, Iterator, Mapping
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, is_dataclass, replace
+from functools import wraps
+from typing import Any, Final, TypeVar, cast
+
+from pydantic import BaseModel
+
+from edgetrain.common.entrances import REWORDING, is_command_running
+from edgetrain.datasets.options import DataOptions
+from edgetrain.errors import EdgetrainError
+from edgetrain.sdk.wording.rewording import reword
+from edgetrain.sdk.wording.vocabulary import Role, choose_vocabulary
+
+#: The fields of results that have Edgetrain's sentences. Others may have users' names and texts.
+SENTENCES: Final = frozenset(
+    {"notes", "caveats", "summary", "advice", "warning", "warnings", "remarks", "reason", "not_uploaded"}
+)
+#: The attribute of the functions and classes that have a boundary.
+MARK: Final = "_words_for_python"
+Public = TypeVar("Public", bound=Callable[..., Any])
+
+
+def word_for_python(role: Role = "operator") -> Callable[[Public], Public]:
+    """Return a decorator for a public function, or for a class with all its public methods."""
+
+    def decorate(public: Public) -> Public:
+        if not inspect.isclass(public):
+            return cast("Public", _wrap(public, role))
+        for name, method in inspect.getmembers(public, inspect.isfunction):
+            if name == "__init__" or not name.startswith("_"):
+                setattr(public, name, _wrap(method, role))
+        setattr(public, MARK, True)
+        return public
+
+    return decorate
+
+
+def _wrap(function: Callable[..., Any], role: Role) -> Callable[..., Any]:
+    @wraps(function)
+    def call_from_python(*unnamed: Any, **named: Any) -> Any:
+        if is_command_running() or REWORDING.get() is not None:  # only a program's outermost call rewords
+            return function(*unnamed, **named)
+        call = _Call(function, role, (unnamed, named))
+        with call.enter():
+            result = function(*unnamed, **named)
+        return call.reword_result(result)
+
+    setattr(call_from_python, MARK, True)
+    return call_from_python
+
+
+@dataclass(frozen=True)
+class _Call:
+    """One call of a program."""
+
+    function: Callable[..., Any]
+    role: Role
+    arguments: object
+
+    @contextmanager
+    def enter(self) -> Iterator[None]:
+        """Reword the notes and the error of the block."""
+        token = REWORDING.set(self.reword_text)
+        try:
+            yield
+        except EdgetrainError as error:
+            self._reword_error(error)
+            raise
+        finally:
+            REWORDING.reset(token)
+
+    def reword_text(self, text: str) -> str:
+        """Return a message in the words of this call. One that begins on a new line is a listing, such as a task's file."""
+        if not _may_advise(text) or text.startswith("\n"):
+            return text
+        words = choose_vocabulary(self.role, inspect.signature(self.function).parameters)
+        return type(text)(reword(text, words, {*_find_own_texts(self.arguments)}))
+
+    def reword_result(self, result: Any) -> Any:
+        """Return what the call has returned, with its sentences reworded."""
+        if inspect.isgenerator(result):
+            return self._reword_items(result)
+        if isinstance(result, EdgetrainError):
+            self._reword_error(result)
+        elif hasattr(type(result), MARK):
+            vars(result).update(self._reword_fields(result))
+        elif is_dataclass(result) and not isinstance(result, type):
+            changes = self._reword_fields(result)
+            return replace(result, **changes) if changes else result
+        return self._reword_value(result, is_sentence=False)
+
+    def _reword_error(self, error: EdgetrainError) -> None:
+        error.args = self._reword_value(error.args, is_sentence=True)
+
+    def _reword_items(self, items: Generator[Any, Any, Any]) -> Iterator[Any]:
+        """Yield a generator's items. Between them the program runs, and may make other calls."""
+        end = object()
+        with closing(items):
+            while True:
+                with self.enter():
+                    item = next(items, end)
+                if item is end:
+                    return
+                yield self.reword_result(item)
+
+    def _reword_value(self, value: Any, *, is_sentence: bool) -> Any:
+        """Return a text, a document or a sequence of them; the same object unless it has advice."""
+        if isinstance(value, str):
+            return self.reword_text(value) if is_sentence else value
+        if isinstance(value, BaseModel):
+            changes = self._reword_fields(value)
+            return value.model_copy(update=changes) if changes else value
+        if type(value) in (list, tuple) and value and (is_sentence or isinstance(value[0], BaseModel)):
+            items = [self._reword_value(item, is_sentence=is_sentence) for item in value]
+            if any(new is not old for new, old in zip(items, value, strict=True)):
+                return type(value)(items)
+        return value
+
+    def _reword_fields(self, owner: object) -> dict[str, Any]:
+        """Return the public attributes that change."""
+        changes = {}
+        for name, old in getattr(owner, "__dict__", {}).items():
+            if not name.startswith("_") and (new := self._reword_value(old, is_sentence=name in SENTENCES)) is not old:
+                changes[name] = new
+        return changes
+
+
+def _may_advise(text: str) -> bool:
+    return "--" in text or "`edgetrain " in text
+
+
+def _find_own_texts(value: object) -> Iterator[str]:
+    """Yield the texts, paths and names of columns among a call's arguments that could be taken for advice."""
+    if isinstance(value, str | os.PathLike):
+        if _may_advise(str(value)):
+            yield str(value)
+    elif isinstance(value, DataOptions):
+        yield from _find_own_texts(vars(value))
+    elif isinstance(value, Mapping):
+        yield from _find_own_texts([*value, *value.values()])
+    elif isinstance(value, list | tuple):
+        for item in value:
+            yield from _find_own_texts(item)
+    elif hasattr(value, "iloc") and hasattr(value, "columns"):
+        yield from _find_own_texts([*value.columns])

@@ -1,0 +1,129 @@
+"""What Python calls the commands and options that messages advise."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache
+from inspect import Parameter
+from typing import Any, Final, Literal, get_args
+
+from edgetrain.common.options import flag, option_of
+from edgetrain.datasets.options import DataOptions
+from edgetrain.server.validation.run_options import RunOptions
+
+#: Whose program has made a call. The commands of other people stay commands.
+Role = Literal["operator", "site", "device"]
+
+
+@dataclass(frozen=True)
+class Keyword:
+    """An option in Python. `constant` is the value that a switch stands for; with `is_text`, digits are quoted, too."""
+
+    name: str
+    constant: str | None = None
+    is_text: bool = False
+
+
+@dataclass(frozen=True)
+class Vocabulary:
+    """The `keywords` for options, and the `calls` for commands, with `{}` in place of their arguments."""
+
+    keywords: Mapping[str, Keyword]
+    calls: Mapping[str, str]
+    #: Further keywords of the running call, for options that are named without a command.
+    own: Mapping[str, Keyword]
+
+
+def _name_methods(owner: str, group: str, names: str) -> dict[str, str]:
+    """Return the calls for commands whose methods have the same names."""
+    return {f"{group} {name}".strip(): f"{owner}.{name.replace('-', '_')}({{}})" for name in names.split()}
+
+
+#: The first entry that fits a command applies. A command without one has no counterpart in Python.
+CALLS: Final[Mapping[Role, Mapping[str, str]]] = {
+    "operator": {
+        "up --detach": "edgetrain.up({})",
+        **_name_methods("edgetrain", "", "simulate predict up down"),
+        "tasks new": "edgetrain.new_task({})",
+        "tasks update": "edgetrain.update_task({})",
+        **_name_methods("deployment", "", "federate train evaluate plan prune setup detect verify outputs logs"),
+        **_name_methods("deployment", "data", "hold-out erase"),
+        "data import": "deployment.import_data({})",
+        "tasks build": "deployment.build({})",
+        "runs list": "deployment.runs({})",
+        "runs show": "deployment.run({}).read()",
+        "runs follow": "deployment.run({}).wait()",
+        "runs stop": "deployment.run({}).stop()",
+        "runs resume": "deployment.run({}).resume()",
+        "trainings list": "deployment.trainings({})",
+        **_name_methods("deployment.models", "models", "list show download access import-pretrained"),
+        **_name_methods("deployment.models", "models", "promote rollout rollback"),
+        **_name_methods("deployment.devices", "devices", "list enrol revoke clients restore"),
+        **_name_methods("deployment.sites", "sites", "list invite describe program restore remove"),
+        **_name_methods("deployment.users", "users", "list add remove"),
+        "token": "deployment.users.token({})",
+        "privacy show": "deployment.privacy.show({})",
+        "privacy budget": "deployment.privacy.set_budget({})",
+        "schedule --now --rounds 0": "deployment.schedules.run({}, evaluation=True)",
+        "schedule --now": "deployment.schedules.run({})",
+        "schedule": "deployment.schedules.set({})",
+    },
+    "site": {
+        **_name_methods("site", "site", "check deploy join serve log pause resume approve approvals key peer"),
+        "site new": "edgetrain.new_site({})",
+    },
+    "device": {},
+}
+#: The operator's options that are neither a run's nor the data's, and that messages of other calls name.
+SHARED: Final = {
+    **{flag(name): Keyword(name, is_text=True) for name in ("task", "model", "data", "test", "save", "sample")},
+    **{flag(name): Keyword(name) for name in ("version", "min_score", "stages", "wait", "percent", "scopes", "count")},
+    **{flag(name): Keyword(name) for name in ("every", "monthly_dollars", "total_epsilon")},
+    **{flag(name): Keyword(name, "True") for name in ("baselines", "public")},
+    "--no-baselines": Keyword("baselines", "False"),
+    "--without-counts": Keyword("needs_counts", "False"),
+    "--lift": Keyword("epsilon", "None"),
+}
+#: Options that have another name in Python, if the running call has that parameter.
+RENAMED: Final = {
+    "--input": Keyword("run_input"),
+    "--run": Keyword("runs", is_text=True),
+    "--policy": Keyword("file"),
+    "--detach": Keyword("require_enrolled", "False"),
+    "--yes": Keyword("confirm", "lambda change: True"),
+    "--verbose": Keyword("say", "print"),
+}
+#: Options that have this meaning only after their command.
+OF_COMMANDS: Final = {
+    "setup": {"--coco": Keyword("coco", "True")},
+    "up --detach": {"--port": Keyword("port")},
+    "models access": {"--open": Keyword("is_open", "True")},
+    "site key": {"--renew": Keyword("renew", "True")},
+    "site new": {"--epsilon": Keyword("epsilon")},
+}
+
+
+def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabulary:
+    """Return the words for the messages of a call with these parameters."""
+    own = {"--verbose": Keyword("progress", "YOUR_REPORTER")}
+    own |= {option: keyword for option, keyword in RENAMED.items() if keyword.name in parameters}
+    for name, parameter in parameters.items():
+        own[flag(name)] = Keyword(name, "True" if isinstance(parameter.default, bool) else None)
+    return Vocabulary(_list_operators_keywords() if role == "operator" else {}, CALLS[role], own)
+
+
+@cache
+def _list_operators_keywords() -> dict[str, Keyword]:
+    table = RunOptions.__annotations__ | DataOptions.__annotations__
+    return dict(pair for name, annotation in table.items() for pair in _list_spellings(name, annotation)) | SHARED
+
+
+def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]:
+    """Yield each way to type an option of a table, with its keyword."""
+    if (option := option_of(annotation)) is None:
+        return
+    types = get_args(get_args(annotation)[0])
+    for spelling in option.flags or (flag(name),):
+        if bool in types:
+            yield from zip(spelling.split("/"), (Keyword(name, "True"), Keyword(name, "False")), strict=False)
+        else:
+            yield spelling, Keyword(name, is_text=int not in types and float not in types)

@@ -1,0 +1,201 @@
+"""The commands and options that messages suggest exist and parse, and so do their forms in Python."""
+
+import ast
+import inspect
+import re
+from collections.abc import Iterator
+from functools import cache, reduce
+from typing import Any
+
+import pytest
+
+import edgetrain
+from edgetrain.common.reporter import SILENT
+from edgetrain.datasets.options import DATA_OPTIONS
+from edgetrain.sdk.wording.boundary import MARK
+from edgetrain.sdk.wording.rewording import CODE, OPTION, reword
+from edgetrain.sdk.wording.vocabulary import CALLS, RENAMED, SHARED, choose_vocabulary
+from tests.helpers.cli.parsing import ROOT_COMMAND, Line, complaints
+from tests.helpers.messages import Message, list_messages, read_messages
+
+FLAG = re.compile(r"(?<![\w\"-])(?<!var\()--[a-z][a-z-]*(?![\w{-])")
+#: Texts that begin like a command.
+NO_COMMANDS = ("edgetrain mask", "edgetrain that ", "edgetrain import ")
+#: Commands into which whole options are inserted, with an example of these.
+COMPOSED = {
+    "edgetrain device run {} -": "edgetrain device run --camera -",
+    "edgetrain predict --{} {}": "edgetrain predict --totals skip",
+    "edgetrain data import --task {} {}": "edgetrain data import --task {} --csv DIR",
+}
+#: The files with the command lines of other programs, or with styles.
+FOREIGN_FILES = re.compile(
+    r"edgetrain/(cli/(browser|deploying/steps)|common/application/|deployment/packaging/|.*/native/build|.*/style\.py)"
+)
+#: Options of AWS's command, npm, pip, curl and Flower; examples in docstrings; a setting that only policies have, and word.
+FOREIGN_OPTIONS = {
+    *("--stack-name", "--quota-code", "--desired-value", "--service-code", "--region-name", "--state-machine-arn"),
+    *("--name", "--omit", "--editable", "--data-binary", "--run-config", "--x", "--no-x", "--person-column"),
+}
+
+
+@pytest.fixture(autouse=True)
+def _no_settings(monkeypatch):
+    for name in ("EDGETRAIN_CLOUD", "EDGETRAIN_DATA_DIR"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def select(*folders: str) -> list[Message]:
+    return [message for message in list_messages() if message.file.startswith(folders)]
+
+
+# --- the command line
+
+
+def find_commands(message: Message) -> Iterator[Line]:
+    """Yield the commands in backticks, also without the program's name, and the beginnings of those in plain text."""
+    for code in re.findall(r"`(edgetrain [^`]+)`", message.text):
+        yield Line(message.file, " ".join(code.split()), False)
+    if not message.file.startswith(("edgetrain/", "web/")):
+        return
+    for code in re.findall(r"`([a-z]+ (?:[a-z-]+ )?--[^`]+)`", message.text):
+        if code.split()[0] in ROOT_COMMAND.commands:
+            yield Line(message.file, f"edgetrain {code}", False)
+    for plain in re.findall(r"(?<![\w`./-])edgetrain [a-z][\w {}=-]*", message.text):
+        if not plain.startswith(NO_COMMANDS):
+            yield Line(message.file, cut_prose(plain), False)
+
+
+def cut_prose(text: str) -> str:
+    """Return a command without the sentence that goes on after it."""
+    words, command = text.split(), ROOT_COMMAND
+    for place, word in enumerate(words[1:], 1):
+        if hasattr(command, "commands"):
+            command = command.commands.get(word)
+        elif word.isalpha() and word.islower() and not words[place - 1].startswith("-"):
+            return " ".join(words[:place])
+    return text
+
+
+def list_options(command: Any) -> set[str]:
+    own = {name for parameter in command.params for name in (*parameter.opts, *parameter.secondary_opts)}
+    return own.union(*map(list_options, getattr(command, "commands", {}).values()))
+
+
+def find_unknown_options(messages: list[Message]) -> dict[str, set[str]]:
+    known = {"--help", *FOREIGN_OPTIONS, *list_options(ROOT_COMMAND)}
+    found: dict[str, set[str]] = {}
+    for message in messages:
+        if unknown := {*FLAG.findall(message.text)} - known:
+            found.setdefault(message.file, set()).update(unknown)
+    return found
+
+
+def test_each_suggested_command_parses():
+    lines = [line for message in list_messages() for line in find_commands(message)]
+    assert len(lines) > 400
+    assert sum(line.where.startswith("web/") for line in lines) > 25
+    assert complaints(line._replace(text=COMPOSED.get(line.text, line.text)) for line in lines) == []
+
+
+def test_each_suggested_option_exists():
+    messages = [one for one in select("edgetrain/", "web/src/") if not FOREIGN_FILES.match(one.file)]
+    assert find_unknown_options(messages) == {}
+
+
+@pytest.mark.parametrize(
+    ("file", "source"),
+    [
+        ("edgetrain/a.py", 'say(f"run `edgetrain models promote {task} --rounds 3`")'),
+        ("edgetrain/a.py", 'say("see `models download --rounds 3`")'),
+        ("edgetrain/a.py", 'command = f"edgetrain runs shows {run}"'),
+        ("edgetrain/a.py", 'say("try --test-first")'),
+        ("edgetrain/a.py", "say(f\"try {option('test_first')}\")"),
+        ("web/src/a.ts", 'hint("Use ", code("edgetrain data import --rounds 3"));'),
+        ("web/src/a.ts", 'plain("Publish it with: edgetrain web push");'),
+    ],
+)
+def test_wrong_advice_is_found(file, source):
+    messages = [*read_messages(file, source)]
+    assert complaints(line for one in messages for line in find_commands(one)) or find_unknown_options(messages)
+
+
+# --- Python
+
+DEPLOYMENT = edgetrain.Deployment(lambda: pytest.fail("nothing connects"), SILENT)
+OWNERS = {"edgetrain": edgetrain, "deployment": DEPLOYMENT, "site": object.__new__(edgetrain.Site)}
+#: The packages whose messages reach an operator's program.
+PACKAGES = ("sdk", "datasets", "inputs", "tasks", "models", "server", "federated", "contracts")
+#: The values in lower case that follow options in sentences. Any other word there has to be in `PROSE`.
+VALUES = {
+    *("aws", "classes", "detection", "fedmuon", "images", "keep", "local", "numbers"),
+    *("outcome", "point", "skip", "tables", "trees"),
+}
+#: The options in these packages that no function has: of devices, policies, `feedback retrain` and curl.
+ONLY_OF_COMMANDS = {"--share-counts", "--test-recent", "--person-column", "--min", "--data-binary"}
+
+
+def list_said() -> list[str]:
+    """Return the sentences that may reach a program, with 1 for inserted values."""
+    messages = select(*(f"edgetrain/{name}/" for name in PACKAGES))
+    texts = [one.text for one in messages if not one.is_description and "/wording/" not in one.file]
+    return [text.replace("--{}", "--missing").replace("{}", "1") for text in texts if " " in text and "\n" not in text]
+
+
+@cache
+def list_public() -> list[Any]:
+    """Return the functions and classes of the API that do a command's work."""
+    modules = vars(edgetrain)["_MODULES"]
+    named = [getattr(edgetrain, name) for name, module in modules.items() if module.startswith("sdk.")]
+    parts = [type(part) for name, part in vars(DEPLOYMENT).items() if not name.startswith("_")]
+    return [one for one in (*named, *parts) if one.__name__ not in ("Predictions", "draw", "generate_scene")]
+
+
+def list_parameters() -> dict[str, inspect.Parameter]:
+    methods = [method for one in list_public() for _, method in inspect.getmembers(one, inspect.isfunction)]
+    functions = [one for one in (*list_public(), *methods) if hasattr(one, MARK)]
+    return {name: parameter for one in functions for name, parameter in inspect.signature(one).parameters.items()}
+
+
+def check_call(code: str) -> None:
+    """Fail unless the function exists, and takes these arguments."""
+    call: Any = ast.parse(code, mode="eval").body
+    if isinstance(call.func.value, ast.Call):
+        assert hasattr(edgetrain.Run, call.func.attr), code
+        call = call.func.value
+    owner, *path = ast.unparse(call.func).split(".")
+    signature = inspect.signature(reduce(getattr, path, OWNERS[owner]))
+    names = {keyword.arg for keyword in call.keywords}
+    further = edgetrain.RunOptions.__annotations__ if path[-1] in ("federate", "plan", "set", "train") else DATA_OPTIONS
+    assert names <= {*signature.parameters, *further}, code
+    signature.bind_partial(*call.args, **dict.fromkeys(names))
+
+
+def test_all_of_the_api_words_its_messages_for_python():
+    assert [one for one in list_public() if not hasattr(one, MARK)] == []
+
+
+@pytest.mark.parametrize("role", ["operator", "site"])
+def test_each_suggested_call_exists_and_takes_its_arguments(role):
+    words = choose_vocabulary(role, {})
+    known = [f"edgetrain {command}" for command in CALLS[role]]
+    assert complaints(Line("vocabulary.py", command, False) for command in known) == []
+    for call in CALLS[role].values():
+        check_call(call.format("1" if "{}," in call else ""))
+    commands = {code for text in list_said() for code in re.findall(r"`edgetrain [^`]+`", text)}
+    calls = {reword(command, words) for command in commands} - commands
+    assert len(calls) > 10
+    for call in calls:
+        check_call(call.strip("`"))
+
+
+def test_each_suggested_option_becomes_a_keyword_that_exists():
+    parameters = list_parameters()
+    assert {keyword.name for keyword in (*SHARED.values(), *RENAMED.values())} <= {*parameters}
+    words = choose_vocabulary("operator", parameters)
+    sentences = [re.sub(r"`\w[^`]*`", "", reword(text, words)) for text in list_said()]
+    assert {option for text in sentences for option in FLAG.findall(text)} <= ONLY_OF_COMMANDS
+
+
+def test_no_word_of_a_sentence_is_taken_for_the_value_of_an_option():
+    found = [one for text in list_said() for one in re.finditer(f"{CODE}|{OPTION}", text)]
+    assert {one["value"] for one in found if re.fullmatch("[a-z]+", one["value"] or "")} <= VALUES
