@@ -97,7 +97,7 @@ def public_dataset(name: str) -> PublicDataset | PublicFiles:
         if known.replace("-", "") == name.lower().replace("-", "").replace("_", ""):
             return dataset
     raise UsageError(
-        f"--dataset {name} is unknown: expected {', '.join(DATASETS)}; for your own files see docs/data.md"
+        f"the data set {name} is unknown: expected {', '.join(DATASETS)}; for your own files see docs/data.md"
     )
 
 

@@ -14,6 +14,7 @@ from edgetrain.clients.device.identity import check_api_url
 from edgetrain.clients.shared.data import read_examples
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
+from edgetrain.common.entrances import is_command_running
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import Invitation, SitePolicy
 from edgetrain.errors import EdgetrainError, SiteInvalid
@@ -44,6 +45,8 @@ def write_first_policy(
     named = data if isinstance(data, Mapping) else dict.fromkeys(list(invitation.tasks)[:1], data)
     if named.keys() != invitation.tasks.keys():
         wanted = " ".join(f"--data {task}=PLACE" for task in invitation.tasks)
+        if not is_command_running():  # Python takes a dict in place of the repeated option
+            wanted = f"data={dict.fromkeys(invitation.tasks, 'PLACE')}"
         raise SiteInvalid(
             f"the invitation is for {', '.join(invitation.tasks)}: expected the data of each task, as in {wanted}"
         )

@@ -18,11 +18,14 @@ PROSE: Final = (
 VALUE: Final = r"""(?:'[^']*'|"'")+|(?!--)[^\s`()]*(?:\.\.\.|[^\s`().,;:])"""
 OPTION: Final = (
     rf"(?<![^\s(])(?P<option>--[a-z][a-z-]*)(?![\w/=-]|\.\w)"
-    rf"(?: (?!(?:{PROSE})(?:[.,;:]?\s|[.,;:]?$))(?P<value>{VALUE}))?(?P<more>(?= --))?"
+    rf"(?: (?!(?:{PROSE})(?:[.,;:]?\s|[.,;:]?$))(?P<value>{VALUE})(?: or (?P<other>[a-z][a-z-]*))?)?"
+    r"(?P<more>(?= --))?"
 )
 #: Users' own text: names and cells in quotes, and the errors of their code.
 QUOTED: Final = r"""(?<!\w)(?:'[^'\n]*'|"[^"\n]*")(?!\w)|\b(?!UsageError)\w*(?:Error|Exception|Exit): .*"""
 CODE: Final = r"`(?P<code>[^`\n]+)`"
+#: A field of a run's input, followed by its keyword of the same name.
+NAMED_TWICE: Final = re.compile(r"\b(\w+) \(\1=\)")
 NUMBER: Final = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?")
 #: What stands for the reader's own value.
 PLACEHOLDERS: Final = frozenset(
@@ -39,7 +42,8 @@ def reword(text: str, words: Vocabulary, own_texts: Collection[str] = ()) -> str
         return _reword_option(found, words) if found["option"] else found[0]
 
     own = [rf"{re.escape(one)}(?![\w-])" for one in sorted(own_texts, key=len, reverse=True)]
-    return re.sub("|".join([*own, QUOTED, CODE, OPTION]), replace, text)
+    reworded = re.sub("|".join([*own, QUOTED, CODE, OPTION]), replace, text)
+    return NAMED_TWICE.sub(r"\1", reworded)
 
 
 def _reword_option(found: re.Match[str], words: Vocabulary) -> str:
@@ -49,10 +53,12 @@ def _reword_option(found: re.Match[str], words: Vocabulary) -> str:
         return found[0]
     value = found["value"]
     if keyword.constant is not None and value is not None:  # a switch has none, so this word belongs to the sentence
-        return f"{keyword.name}={keyword.constant} {value}"
+        return f"{keyword.name}={keyword.constant}" + found[0].removeprefix(found["option"])
     values = [] if value is None else _split(value) or [value]
-    comma = "" if found["more"] is None else ","
-    return _format_keyword(keyword, values, blank="") + comma
+    written = _format_keyword(keyword, values, blank="")
+    if (other := found["other"]) is not None:
+        return f'{written} or "{other}"' if other in keyword.choices else f"{written} or {other}"
+    return written if found["more"] is None else f"{written},"
 
 
 def _reword_code(code: str, words: Vocabulary) -> str | None:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from inspect import Parameter
-from typing import Any, Final, Literal, get_args
+from typing import Any, Final, Literal, get_args, get_origin
 
 from edgetrain.common.options import flag, option_of
 from edgetrain.datasets.options import DataOptions
@@ -21,6 +21,7 @@ class Keyword:
     name: str
     constant: str | None = None
     is_text: bool = False
+    choices: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -122,8 +123,9 @@ def _list_spellings(name: str, annotation: Any) -> Iterator[tuple[str, Keyword]]
     if (option := option_of(annotation)) is None:
         return
     types = get_args(get_args(annotation)[0])
+    choices = tuple(choice for one in types if get_origin(one) is Literal for choice in get_args(one))
     for spelling in option.flags or (flag(name),):
         if bool in types:
             yield from zip(spelling.split("/"), (Keyword(name, "True"), Keyword(name, "False")), strict=False)
         else:
-            yield spelling, Keyword(name, is_text=int not in types and float not in types)
+            yield spelling, Keyword(name, is_text=int not in types and float not in types, choices=choices)

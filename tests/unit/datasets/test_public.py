@@ -56,7 +56,7 @@ def test_refused(checkout):
     checkout.rename(checkout.with_name("other"))
     with pytest.raises(DatasetUnavailable, match="has no folder bccd or BCCD_Dataset: unset the variable"):
         source()
-    with pytest.raises(UsageError, match="--dataset coco is unknown: expected bccd"):
+    with pytest.raises(UsageError, match="data set coco is unknown: expected bccd"):
         source("coco")
     with pytest.raises(UsageError, match="task digits is not a detector"):
         source(task="digits")

@@ -80,8 +80,8 @@ CASES = {
 OF_FRAMES = ("csv", "files")
 OF_FILES = ("encoding", "labels_from")
 TAKEN = [name for name in DATA_OPTIONS if name in list_combinable("csv") and name not in OF_FILES]
-#: These values are what DataFrames of this size get anyway.
-DEFAULTS = ("header", "statistics_epsilon")
+#: What DataFrames get anyway.
+DEFAULTS = ("header",)
 
 
 def halve(table):

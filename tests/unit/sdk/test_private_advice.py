@@ -57,7 +57,7 @@ def test_an_import_names_bounds_in_another_unit(people, changed, expected):
 
 
 def test_private_trees_for_numbers_are_told_to_bound_their_label(people):
-    with pytest.raises(InvalidRunInput, match=r"--label-column NAME --bounds NAME=LOW:HIGH .* without --model"):
+    with pytest.raises(InvalidRunInput, match=r'label_column=NAME, bounds=\["NAME=LOW:HIGH", .* without model='):
         edgetrain.simulate("costs", model="trees", data=DataOptions(**people, bounds=BOUNDS), example_epsilon=3)
 
 

@@ -124,7 +124,7 @@ def test_what_trees_would_ignore_is_refused(line, words):
 
 @pytest.mark.parametrize(
     ("task", "data", "words"),
-    [("digits", None, "already has another model"), ("new", edgetrain.DataOptions(images="."), "in place of --images")],
+    [("digits", None, "already has another model"), ("new", edgetrain.DataOptions(images="."), "in place of images=")],
 )
 def test_trees_are_only_for_new_tasks_from_tables(task, data, words):
     with pytest.raises(UsageError, match=words):

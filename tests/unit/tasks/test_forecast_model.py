@@ -61,7 +61,7 @@ def test_a_meter_that_stands_still_is_forecast_to_stay(folder, reading):
 
 @pytest.mark.parametrize("option", ["example_epsilon", "epsilon"])
 def test_noise_is_refused_with_what_a_forecast_offers(folder, option):
-    with chdir(folder), pytest.raises(InvalidRunInput, match="--secure-aggregation hides"):
+    with chdir(folder), pytest.raises(InvalidRunInput, match="secure_aggregation=True hides"):
         edgetrain.simulate("load", data="logs", **{option: 3})
 
 

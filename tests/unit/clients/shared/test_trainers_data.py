@@ -191,7 +191,7 @@ def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
     )
     site = new_site(invitation, work.data, file, progress=False)
     (task,) = site.check().tasks
-    assert (task.examples, "repeat this with --code mean.py" in task.notes[0]) == (None, True)
+    assert (task.examples, 'repeat this with code="mean.py"' in task.notes[0]) == (None, True)
     with pytest.raises(SiteInvalid, match=r"is not run, because tasks\.toy\.trainers does not have"):
         site.check(code=code)
     file.write_text(file.read_text().replace("# trainers", "trainers").replace("min_examples = 50", "min_examples = 9"))

@@ -27,7 +27,7 @@ def simulated(folder: Path, parameters: str = "", **options):
 
 @pytest.mark.slow
 def test_the_proposed_limit_suffices_for_all_weights(tmp_path: Path) -> None:
-    with pytest.raises(EdgetrainError, match=r"far has .* max_abs_delta; --max-abs-delta 512 would allow") as refused:
+    with pytest.raises(EdgetrainError, match=r"far has .* max_abs_delta; max_abs_delta=512 would allow") as refused:
         simulated(tmp_path)
     assert "learning rate" not in str(refused.value)
     assert simulated(tmp_path, max_abs_delta=512).weights["far"].tolist() == [-300]
@@ -35,7 +35,7 @@ def test_the_proposed_limit_suffices_for_all_weights(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_long_update_of_a_trainer_with_a_learning_rate(tmp_path: Path) -> None:
-    with pytest.raises(EdgetrainError, match=r"at most 2, the run's max_update_norm \(--max.*smaller learning rate"):
+    with pytest.raises(EdgetrainError, match=r"at most 2, the run's max_update_norm, or .*smaller learning rate"):
         simulated(tmp_path, ", learning_rate=0.1", max_abs_delta=512, max_update_norm=2)
 
 

@@ -161,5 +161,5 @@ def test_an_option_without_an_effect_is_named_and_the_run_continues():
         "digits", data=DATA, say=notes.append, device_wait_seconds=60, max_concurrency=2, **INPUT | {"rounds": 1}
     )
     named = [note.partition(" has no effect")[0] for note in notes if " has no effect" in note]
-    assert named == ["device_wait_seconds (--device-wait)", "max_concurrency (--max-concurrency)"]
+    assert named == ["device_wait_seconds", "max_concurrency"]
     assert found.run.status == "SUCCEEDED"
