@@ -30,8 +30,8 @@ SECTIONS: Final = {
     "sdk.users.public.Users sdk.feedback.public.Feedback sdk.feedback.public.CorrectedImage sdk.cloud.web.Web",
     "A data owner's site": "new_site open_site Site",
     "Detection": "LocalDetector draw generate_scene",
-    "Tasks and data": "Task get_task update_task from_flower Examples TensorSpec ClientSettings PhotographDetection "
-    "LargePhotographDetection Linear Trees backbones inputs tables ClientSource ClientPart",
+    "Tasks and data": "Task get_task new_task update_task from_flower Examples TensorSpec ClientSettings PhotographDetection "
+    "LargePhotographDetection Dinov2Detection Linear Trees backbones inputs tables ClientSource ClientPart",
     "The constructs": "cdk.FederatedTraining cdk.Site",
 }
 KINDS: Final = griffe.DocstringSectionKind

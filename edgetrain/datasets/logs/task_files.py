@@ -24,6 +24,8 @@ DESCRIPTIONS: Final = {
 }
 #: The size of the features of trends for a solved layer. Gradient descent needs features of equal size.
 SOLVED_TRENDS: Final = 16
+#: The factor on the deviations of a sample that lacks classes (ADR 81).
+UNSEEN_SPREAD: Final = 8
 SOLVED: Final = "learner = edgetrain.Linear()  # solves the last layer in one round"
 IN_STEPS: Final = """run_defaults = RunDefaults(rounds=30)
 client = ClientSettings(
@@ -67,7 +69,7 @@ from edgetrain.inputs import Windows
 {_format_settings(settings)}
 # The rough scale of each channel.
 {format_assignment("means", [repr(one.mean) for one in channels], "[]")}
-{format_assignment("deviations", [repr(one.deviation) for one in channels], "[]")}
+{format_assignment("deviations", [repr(_choose_deviation(one, survey)) for one in channels], "[]")}
 {format_class_settings(survey)}
 model_name = "{model}"
 {training}
@@ -81,6 +83,13 @@ def model():
 {layers}        ]
     )
 '''
+
+
+def _choose_deviation(channel: Number, survey: TableSurvey) -> float:
+    """Return a channel's scale. A sample that lacks classes may show only rest, and too small a scale does more harm than too large."""
+    if survey.lacks_classes and channel.name not in survey.declared:
+        return float(f"{UNSEEN_SPREAD * channel.deviation:.4g}")
+    return channel.deviation
 
 
 def write_forecast_task(settings: Windows, origin: TaskOrigin, *, non_negative: bool) -> str:

@@ -66,6 +66,10 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
     reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]
+    if not has_trees and survey.columns.locate_numbers():
+        reasons.append(
+            "A network needs the rough scale: if a column's range is several times the sample's, give it --bounds."
+        )
     if survey.is_log:
         reasons.append(LOOKS_LIKE_LOG)
     return Proposal(task_source(survey, request.origin, has_trees=has_trees, is_weighted=survey.is_weighted), reasons)

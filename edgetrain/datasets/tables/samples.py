@@ -1,4 +1,4 @@
-"""Survey a sample of a table or a log, for a task that also has to fit the rows that the sample lacks (ADR 29)."""
+"""Survey a sample of a table or a log, for a task that also has to fit the rows that the sample lacks (ADR 81)."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -54,9 +54,12 @@ def survey_sample(
     if survey.classes:
         if learned is None and all(map(is_number, survey.classes)):
             check_whole_labels(survey.label, Counter(dict(zip(survey.classes, survey.counts, strict=True))))
-        survey = replace(survey, classes=choose_classes(survey.classes, given))
+        classes = choose_classes(survey.classes, given)
+        survey = replace(survey, classes=classes, lacks_classes=len(survey.classes) < len(classes))
     elif bounds:
         survey = replace(survey, numbers=replace(bounds.spread(), low=bounds.low))
+    elif (numbers := survey.numbers).low == numbers.high:
+        survey = replace(survey, numbers=replace(numbers, count=1, squares=_assume_deviation(numbers.mean) ** 2))
     known = {*map(plain, (survey.label, *survey.columns.names))}
     if unused := [column.name for name, column in declared.items() if name not in known]:
         raise UsageError(
@@ -71,10 +74,16 @@ def _widen(column: Column, survey: TableSurvey) -> Column:
     if isinstance(column, Text):
         return column
     if isinstance(column, Number) and column.name in survey.constant:
-        column = replace(column, deviation=abs(column.mean or 1.0))
+        column = replace(column, deviation=_assume_deviation(column.mean or 0.0))
     if isinstance(column, Date) and TREND in column.parts:
         column = replace(column, deviation=max(column.deviation, 1.0))
     return replace(column, gaps=True)
+
+
+def _assume_deviation(value: float) -> float:
+    """Return a deviation for numbers that all have this value in a sample: a tenth of a large one, and all of a small one."""
+    size = abs(value) or 1.0
+    return float(f"{max(size / 10, min(size, 1.0)):.4g}")
 
 
 def explain_label(survey: TableSurvey, given: Sequence[str], *, is_scaled: bool = True) -> str:

@@ -71,6 +71,8 @@ class TableSurvey:
     is_log: bool = False
     #: Whether the tables are only a sample, so that `rows` and `clients` are assumptions.
     is_sample: bool = False
+    #: Whether the user has named classes of which a sample has no row.
+    lacks_classes: bool = False
     #: Whether the rows have sample weights.
     is_weighted: bool = False
     #: The columns that the user has described, and those of the others that have only one value.

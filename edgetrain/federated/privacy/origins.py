@@ -147,8 +147,8 @@ def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrig
         )
     if program.origin is not None and program.origin.kind == "clients" and index.dataset_id == AT_SITES:
         raise InvalidRunInput(
-            f"{refused}, whose classes and columns were computed from the clients' data without noise: put public values into its file, "
-            "such as a column's normal range, and remove its task_origin"
+            f"{refused}, whose classes and columns were computed from the clients' data without noise: delete its file, and "
+            f"write it again from public or made-up examples, with `edgetrain tasks new {index.task} --sample FILE --public`"
         )
     if program.origin is not None and program.origin.kind == "clients":
         raise InvalidRunInput(

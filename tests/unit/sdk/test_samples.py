@@ -1,0 +1,171 @@
+"""A task from a small sample also fits the data that the sample lacks."""
+
+import runpy
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from PIL import Image
+from typer.testing import CliRunner
+
+import edgetrain
+from edgetrain.cli.app import app
+from edgetrain.errors import UsageError
+from tests.helpers import data_kinds
+from tests.helpers.meters import make_meter
+from tests.helpers.sounds import write_whistles
+
+ROWS = pd.DataFrame(
+    {
+        "heat": [1.5, 2.5, 0.5, 3.5] * 3,
+        "hall": ["east", "west", "east"] * 4,
+        "volts": 230,
+        "stars": [1, 2] * 5 + [3, 5],
+        "label": ["ok", "worn"] * 6,
+    }
+)
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder_with_samples(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ROWS.to_csv("rows.csv", index=False)
+    ROWS[::2].to_csv("ok.csv", index=False)
+    np.savez("arrays.npz", x=np.arange(24.0).reshape(4, 3, 2), y=[0, 0, 2, 2])
+
+
+def generate(options):
+    """Return the variables of the new task, and what the command has said."""
+    done = CliRunner().invoke(app, f"tasks new made {options}")
+    assert done.exit_code == 0, done.stderr
+    return runpy.run_path("made.py"), " ".join(done.stderr.split())
+
+
+def test_a_table_gives_trees_and_says_what_they_take():
+    task, said = generate("--sample rows.csv --ignore-column stars")
+    heat, hall, volts = task["columns"].columns
+    assert (heat.mean, heat.deviation, heat.gaps) == (2, pytest.approx(ROWS.heat.std(ddof=0), 1e-3), True)
+    assert (hall.values, volts.deviation) == (["east", "west"], 23)
+    assert (task["labels"], task["learner"], task["task_origin"].kind) == (("ok", "worn"), edgetrain.Trees(), "clients")
+    for part in (
+        "2 classes (ok, worn)",
+        "deviation of 2 columns (heat, volts)",
+        "categories of hall",
+        "unless --public",
+    ):
+        assert part in said
+
+
+def test_a_public_sample_gives_a_network_for_private_runs():
+    task, _ = generate("--sample rows.csv --public")
+    assert (task["task_origin"].kind, "learner" in task) == ("public", False)
+    assert task["run_defaults"].dp_sgd is not None
+
+
+def test_options_replace_what_the_sample_shows():
+    task, _ = generate("--sample ok.csv --classes worn,ok --bounds HEAT=0:100 --categories hall=west,east,south")
+    heat, hall, *_ = task["columns"].columns
+    assert (task["labels"], heat.name, heat.mean, hall.values) == (
+        ("worn", "ok"),
+        "heat",
+        50,
+        ["west", "east", "south"],
+    )
+
+
+def test_a_dataframe_of_any_length_gives_the_commands_file():
+    generate("--sample rows.csv --model network --label-column heat")
+    file = edgetrain.new_task("other", sample=pd.concat([ROWS] * 50), model="network", label_column="heat")
+    assert file.read_text() == Path("made.py").read_text()
+
+
+@pytest.mark.parametrize(
+    ("options", "sentence"),
+    [
+        ("--sample absent.csv", "absent.csv does not exist"),
+        ("--sample ok.csv", "only the class ok: expected at least two, or --classes"),
+        ("--sample rows.csv --classes ok,broken", "--classes lacks worn"),
+        ("--sample rows.csv --categories hall=east,south", "--categories hall lacks west"),
+        ("--sample rows.csv --bounds hall=0:1", "but it has --bounds"),
+        ("--sample rows.csv --bounds speed=0:1", "speed has bounds or categories, but is no input"),
+        ("--sample rows.csv --bounds label=0:1", "label is the label"),
+        ("--sample rows.csv --label-column stars", "too small to show whether there are others"),
+        ("--sample rows.csv --learn numbers --classes a,b", "cannot be combined"),
+        ("--sample rows.csv --hop 1s", "--hop is for"),
+        ("--sample rows.csv --model dinov2", "expected trees or network"),
+        ("--sample rows.csv --input audio", "the sample has tables: expected sound"),
+        ("--sample rows.csv --full", "--full is given with --sample"),
+        ("--sample arrays.npz", "y goes up to 2"),
+        ("--sample arrays.npz --label-column y", "--label-column has no effect"),
+        ("--public", "--public is about a sample"),
+        ("--label-column a --classes x,y --bounds b=0:1 --no-header", "--no-header is about a sample"),
+    ],
+)
+def test_a_refusal_names_its_cause_and_writes_nothing(options, sentence):
+    done = CliRunner().invoke(app, f"tasks new made {options}")
+    assert sentence in " ".join(done.stderr.split())
+    assert (done.exit_code, Path("made.py").exists()) == (2, False)
+
+
+def test_python_refuses_an_option_of_imports():
+    with pytest.raises(UsageError, match="test_share is no option of a new task"):
+        edgetrain.new_task("made", sample=ROWS, test_share=0.5)
+
+
+def test_arrays_are_scaled_by_channel():
+    task, _ = generate("--sample arrays.npz --classes a,b,c")
+    assert (task["labels"], task["means"]) == (("a", "b", "c"), [11, 12])
+
+
+def test_two_days_give_a_forecast_from_a_week():
+    make_meter(50).to_csv("meter.csv", index=False)
+    assert generate("--sample meter.csv --ahead 1h")[0]["input_kind"].length == 168
+
+
+@pytest.mark.parametrize(("option", "hop"), [("", 50), ("--public", 100)])
+def test_a_log_at_rest_may_be_shorter_than_a_window(option, hop):
+    pd.DataFrame({"time": np.arange(30) / 50, "ax": [0.99, 1.01] * 15, "label": "sit"}).to_csv("log.csv", index=False)
+    task, _ = generate(f"--sample log.csv --window 2s --classes sit,run {option}")
+    assert (task["input_kind"].length, task["input_kind"].hop, task["deviations"]) == (100, hop, [0.08])
+    assert "clip=False" in Path("made.py").read_text()
+
+
+@pytest.mark.parametrize("write", [write_whistles, data_kinds.classes])
+def test_named_classes_do_not_make_a_sample_of_files_public(write):
+    write(Path("files"))
+    classes = generate("--sample files --model small")[0]["labels"]
+    Path("made.py").unlink()
+    task, _ = generate(f"--sample files --model small --classes {','.join(classes)},rare")
+    assert (task["labels"], task["task_origin"].kind) == ((*classes, "rare"), "clients")
+
+
+def test_one_image_chooses_the_network():
+    Image.new("L", (16, 16)).save("tiny.png")
+    task, _ = generate("--sample tiny.png --classes a,b --public")
+    assert (task["model_name"], task["task_origin"].kind) == ("small", "public")
+
+
+@pytest.mark.parametrize("model", ["mobilenet", "mobilenet-large", "dinov2"])
+def test_boxes_give_the_built_in_detector_with_their_classes(model):
+    data_kinds.boxes("voc")(Path("boxes"))
+    task = generate(f"--sample boxes --model {model}")[0]["Detector"]()
+    built_in = edgetrain.get_task("detection").with_model(model)
+    assert (task.x, task.client, task.average_boxes) == (built_in.x, built_in.client, built_in.average_boxes)
+    assert (task.name, task.y[0].shape[0], task.lacks_labels(), task.task_origin.kind) == ("made", 64, False, "clients")
+
+
+@pytest.mark.slow
+def test_trees_learn_far_outside_the_samples_range():
+    edgetrain.new_task("made", sample=ROWS[["heat", "label"]])
+    heat = np.random.default_rng(3).uniform(-900, 9000, 600)
+    rows = pd.DataFrame({"heat": heat, "label": np.where(abs(heat - 5000) < 2000, "worn", "ok")})
+    result = edgetrain.simulate("made.py", data=rows, clients=2, rounds=10, baselines=False, progress=False)
+    assert [*result.predict(pd.DataFrame({"heat": [-500, 5000, 8500]})).classes] == ["ok", "worn", "ok"]
+
+
+@pytest.mark.tensorflow
+def test_motion_without_clipping_tells_large_readings_apart():
+    windows = np.array([-1e4, 2, 100, 1e4], np.float32)[:, None, None].repeat(16, 1)
+    levels = np.array(edgetrain.backbones.motion(16, [0.0], [1.0], clip=False)(windows))[:, 0]
+    np.testing.assert_allclose(levels, [-27.335, 2, 13.520, 27.335], rtol=1e-4)
