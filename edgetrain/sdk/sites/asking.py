@@ -29,7 +29,8 @@ from edgetrain.storage.executions import fresh_run_id
 
 FROM_BOUNDS: Final = (
     "Sites with a privacy budget describe nothing. Write the task from public values, which the owners can tell you: "
-    "`edgetrain tasks new {task} --label-column outcome --classes no,yes --bounds age=18:90 --categories sex=f,m`"
+    "`edgetrain tasks new {task} --label-column outcome --classes no,yes --bounds age=18:90 --categories sex=f,m`, "
+    "or from a few made-up rows, with `edgetrain tasks new {task} --sample FILE --public`"
 )
 
 
