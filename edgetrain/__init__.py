@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.data.partitions import partition
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
+    from edgetrain.sdk.device.public import Device
     from edgetrain.sdk.models.evaluating import evaluate
     from edgetrain.sdk.models.predictions import Predictions, predict
     from edgetrain.sdk.runs.public import Run, Training
@@ -46,6 +47,7 @@ __all__ = [
     "ClientSource",
     "DataOptions",
     "Deployment",
+    "Device",
     "Dinov2Detection",
     "Examples",
     "LargePhotographDetection",
@@ -97,6 +99,7 @@ _MODULES: Final = {
     "Deployment": "sdk.deployment",
     "Run": "sdk.runs.public",
     "Training": "sdk.runs.public",
+    "Device": "sdk.device.public",
     "Site": "sdk.sites.owner",
     "new_site": "sdk.sites.owner",
     "open_site": "sdk.sites.owner",

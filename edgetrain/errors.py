@@ -447,6 +447,10 @@ class DeviceNotFound(UsageError):
     """There is no device with this name or id."""
 
 
+class DeviceBusy(UsageError):
+    """Another process does the same work from the folder of this device or site."""
+
+
 class DeviceNotEnrolled(UsageError):
     """The folder has no device identity. The message says how to enrol a device."""
 

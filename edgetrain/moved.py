@@ -18,6 +18,7 @@ MOVED: Final = {
     "edgetrain.central_steps": "edgetrain.server.central",
     "edgetrain.checks": "edgetrain.server.validation",
     "edgetrain.checks.sentences": "edgetrain.common.text.validation_errors",
+    "edgetrain.cli.display.contributions": "edgetrain.clients.device.outcomes",
     "edgetrain.cli.drawing": "edgetrain.models.detection.drawing",
     "edgetrain.client.boxes": "edgetrain.sdk.detection.boxes",
     "edgetrain.client.connection": "edgetrain.sdk.cloud.connection",
@@ -161,7 +162,8 @@ STAYED: Final = frozenset({"edgetrain.cdk", "edgetrain.tables"})
 SPLIT: Final = {
     "edgetrain.cli.commands.device": (
         "edgetrain.cli.device_options",
-        "edgetrain.cli.display.contributions",
+        "edgetrain.clients.device.home",
+        "edgetrain.clients.device.outcomes",
         "edgetrain.cli.commands.device_run",
     ),
     "edgetrain.contracts.quality": (

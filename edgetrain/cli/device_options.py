@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 import typer
 
 from edgetrain.clients.device.conditions import Condition
+from edgetrain.clients.device.home import FOLDER_VARIABLE
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
     from edgetrain.clients.device.terms import Terms
 
-FOLDER = ".edgetrain-device"
 Folder = Annotated[
     Path | None,
     typer.Option(
         "--folder",
-        envvar="EDGETRAIN_DEVICE_DIR",
+        envvar=FOLDER_VARIABLE,
         help="Folder for the device's key, models and images (default: ~/.edgetrain-device).",
         show_default=False,
     ),
@@ -129,8 +129,3 @@ def choose_terms(task: str, data: Path | None, allowed: Permissions, option: str
     if data is None:
         raise UsageError(f"{option} is missing: expected the folder with your examples")
     return data, terms
-
-
-def choose_folder(option: Path | None) -> Path:
-    """Return the device's folder: that of `--folder`, or the default in the user's home."""
-    return (option or Path.home() / FOLDER).absolute()

@@ -23,13 +23,13 @@ from edgetrain.cli.device_options import (
     Policy,
     Rounds,
     TestRecent,
-    choose_folder,
     choose_terms,
 )
-from edgetrain.cli.display.contributions import describe_contribution
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import Cores
+from edgetrain.clients.device.home import choose_folder
+from edgetrain.clients.device.outcomes import describe_contribution
 from edgetrain.errors import UsageError
 
 group = new_group("Use this machine as a device: enrol it, run the newest model, or train in a federation.")

@@ -23,13 +23,13 @@ from edgetrain.cli.device_options import (
     Policy,
     Rounds,
     TestRecent,
-    choose_folder,
     choose_terms,
 )
-from edgetrain.cli.display.contributions import describe_contribution
 from edgetrain.cli.interrupts import signals_call, signals_interrupt
 from edgetrain.cli.option_tables import with_notation_options
 from edgetrain.cli.options import Cores
+from edgetrain.clients.device.home import choose_folder
+from edgetrain.clients.device.outcomes import describe_contribution
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
 
@@ -220,7 +220,7 @@ def run(
                 api=api,
                 only_when=only_when or (),
                 cores=cores,
-                every=every and min(every, limits.IDLE_PAUSE_SECONDS),
+                every=every,
                 rounds=rounds,
                 once=once,
                 http=UrllibHttp(),
@@ -243,7 +243,7 @@ def run(
             runner = Runner(
                 device,
                 source,
-                pauses=Pauses(every) if every else Pauses(may_sleep=True),
+                pauses=Pauses.choose(every),
                 tell=console.emit_line,
                 say=say,
             )

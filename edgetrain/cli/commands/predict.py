@@ -11,6 +11,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
 from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import shortened
 from edgetrain.datasets.options import DataOptions
@@ -50,6 +51,8 @@ def predict(
 
     Writes CSV: each row's line, each image's file, or each window's start and end; the predicted class, and each class's probability;
     for a regression the predicted numbers, and for a detector a row for each object. A forecast is for the time `at`.
+
+    MODEL may also be a device's folder, whose running version answers. If it runs several tasks, add /tasks/TASK.
     """
     from dataclasses import replace
 
@@ -66,7 +69,7 @@ def predict(
     if out is not None and out.exists() and any(path.exists() and out.samefile(path) for path in paths):
         raise UsageError(f"--out {out} is the table itself: expected another file")
     rows = replace(options, csv=paths[0]) if options.given() else paths
-    is_folder = is_model_folder(model)
+    is_folder = belongs_to_device(folder) or is_model_folder(model)
     if is_folder and version is not None:
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
     batches: Iterable[predictions.Predictions]

@@ -84,6 +84,10 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
         if not promotion.is_promoted and command not in promotion.why:
             console.note(f"To promote it anyway: {command}.")
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")
+    has_trainer = document.trainer_settings is not None and "learner" not in document.trainer_settings
+    # A trainer's version needs its file, and one that has lost a comparison is not recommended.
+    if document.input.devices and not has_trainer and (promotion is None or promotion.is_promoted):
+        console.note(f"Next: `edgetrain models rollout {model.task} {model.version}`")
 
 
 def watch(run: "Run", where: "Console") -> "RunProgress":

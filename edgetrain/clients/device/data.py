@@ -42,6 +42,14 @@ def as_in_a_policy(name: str, value: str) -> str:
     return f"{format_as_setting(name, value)} (in a --policy)"
 
 
+def open_undivided(path: Path, settings: SiteData, decoded: Decoded | None = None) -> Folder:
+    """Open a device's data without holding out any examples, because that depends on the run."""
+    folder = open_owner_folder(path, settings, OWNER)
+    hold_out = HoldOut(0, last=settings.test_last)  # `last` sorts rows by their time
+    folder.options = replace(folder.options, hold_out=hold_out, has_share=False, validates=False, decoded=decoded)
+    return folder
+
+
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
     return folder.formats(make_reader_task(spec))[:1] == ["images"]
 
@@ -198,12 +206,7 @@ class DataFolder:
         return read
 
     def _open(self, spec: TaskSpec | None) -> None:
-        folder = open_owner_folder(self._path, self._settings, OWNER)
-        # Whether examples are held out depends on the run.
-        hold_out = HoldOut(0, last=self._settings.test_last)  # `last` sorts rows by their time
-        folder.options = replace(
-            folder.options, hold_out=hold_out, has_share=False, validates=False, decoded=self._decoded
-        )
+        folder = open_undivided(self._path, self._settings, self._decoded)
         if spec is not None:
             self._keep(folder, spec)
         elif not self._is_own:

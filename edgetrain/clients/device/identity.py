@@ -8,12 +8,12 @@ from urllib.parse import urlsplit
 from pydantic import ValidationError
 
 from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.clients.device.home import IDENTITY_FILE as IDENTITY_FILE
 from edgetrain.common.p256 import PrivateKey, PublicKey, new_key, private_pem, read_private, read_public
 from edgetrain.contracts import Enrolment
 from edgetrain.errors import DeviceNotEnrolled, KeyInvalid, UsageError
 
 KEY_FILE: Final = "key.pem"
-IDENTITY_FILE: Final = "device.json"
 #: Hosts for which HTTP without TLS is allowed: this machine.
 HERE: Final = ("localhost", "127.0.0.1", "::1")
 

@@ -138,7 +138,7 @@ class Keeper:
             if detections is None:
                 self._store_in_class(body, doubtful[0].label, labels)
             else:
-                boxes = "".join(map(_format_yolo_line, dict.fromkeys([*detections, *doubtful]))).encode()
+                boxes = "".join(map(format_yolo_line, dict.fromkeys([*detections, *doubtful]))).encode()
                 self._store_with_boxes(scale(body), boxes, labels)
             self._scenes.add(sights)
 
@@ -290,7 +290,7 @@ def _new_name(ending: str = ".jpg") -> str:
     return f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}{ending}"
 
 
-def _format_yolo_line(one: Detection) -> str:
+def format_yolo_line(one: Detection) -> str:
     """Return YOLO's line: the class, and the box's centre, width and height as fractions of the image."""
     box = ((one.xmin + one.xmax) / 2, (one.ymin + one.ymax) / 2, one.xmax - one.xmin, one.ymax - one.ymin)
     return f"{one.label} {' '.join(f'{number:.{DIGITS}f}' for number in box)}\n"

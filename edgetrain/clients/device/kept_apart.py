@@ -8,13 +8,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from pydantic import ValidationError
+
 from edgetrain.clients.device.disk import Disk, replace_file
+from edgetrain.contracts import SiteData
 from edgetrain.errors import UsageError
 
 #: A file in a folder of `--keep` with the folder's own path. So it says nothing about a copy, or a folder that was moved.
 MARK: Final = ".edgetrain-keep"
 #: A file in a task's training folder on the device, with the path of its data.
 DATA_NOTE: Final = "data_folder"
+#: The file next to it with the settings for reading them.
+SETTINGS_NOTE: Final = "data_settings.json"
 REASON: Final = "the model would learn from labels that nobody has corrected"
 
 
@@ -41,8 +46,8 @@ def require_outside_training(kept: Path, trainings: Path) -> None:
             )
 
 
-def claim_for_training(data: Path, training: Path, disk: Disk) -> None:
-    """Check that no folder of `--keep` is in `data`, and note `data` in the task's folder `training`.
+def claim_for_training(data: Path, training: Path, disk: Disk, settings: SiteData | None = None) -> None:
+    """Check that no folder of `--keep` is in `data`, and note `data` and its `settings` in the task's folder `training`.
 
     Raises:
         UsageError: there is such a folder.
@@ -59,6 +64,21 @@ def claim_for_training(data: Path, training: Path, disk: Disk) -> None:
             )
     with suppress(OSError):  # on a full disk the mark still protects the next start
         _note(training / DATA_NOTE, data, disk)
+        if settings is None or settings == SiteData():
+            disk.remove(training / SETTINGS_NOTE)
+        else:
+            replace_file(disk, training / SETTINGS_NOTE, settings.model_dump_json().encode())
+
+
+def read_claimed_data(training: Path) -> tuple[Path, SiteData] | None:
+    """Return the data and the settings that `claim_for_training` has last noted in a task's folder, if it has."""
+    data, file = _read_noted_path(training / DATA_NOTE), training / SETTINGS_NOTE
+    if data is None:
+        return None
+    try:
+        return data, SiteData.model_validate_json(file.read_bytes()) if file.exists() else SiteData()
+    except ValidationError as error:
+        raise UsageError(f"{file} is damaged: start the device's training again, which writes it") from error
 
 
 def _note(file: Path, folder: Path, disk: Disk) -> None:

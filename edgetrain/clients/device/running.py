@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from edgetrain import limits
 from edgetrain.clients.device.answering import Answerer
@@ -36,6 +36,11 @@ class Pauses:
     failed: int = 0
     #: Whether `seconds` is only a default, which the API may extend while nothing is happening.
     may_sleep: bool = False
+
+    @classmethod
+    def choose(cls, every: float | None) -> Self:
+        """Return the pauses for the owner's interval; without one, the device may sleep."""
+        return cls(every) if every else cls(may_sleep=True)
 
     def after(self, *, answered: bool) -> float:
         """Return the next pause."""

@@ -36,7 +36,8 @@ from edgetrain.clients.device.transfers import Transfers
 from edgetrain.clients.device.watching import Watcher
 from edgetrain.common.cores import check_cores, cores_in_words, usable_cores
 from edgetrain.common.p256 import PrivateKey
-from edgetrain.errors import UsageError
+from edgetrain.contracts import SiteData
+from edgetrain.errors import DeviceBusy, UsageError
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.trainers.program import load_program
 
@@ -64,7 +65,7 @@ def open_device(
         DeviceNotEnrolled: the folder has no identity.
     """
     choice = Choice.parse(send, keeps=keep is not None)
-    identity, key = _load_enrolment(folder, task, api)
+    identity, key = load_enrolment(folder, task, api)
     disk, own = Disk(), folder / "tasks" / task
     own.mkdir(parents=True, exist_ok=True)
     with alone(own / "lock", f"task {task} runs"), ExitStack() as locks:
@@ -146,7 +147,7 @@ def open_participant(
     terms = terms or terms_of_options(task)
     check_cores(cores)
     examples = _examples(data, terms, cores, say)
-    with _claim_task(folder, task, data, api, http, say) as client:
+    with _claim_task(folder, task, data, terms.rules.read, api, http, say) as client:
         say(_cores_used(terms, cores))
         yield _participant(
             folder, client, examples, terms, only_when=only_when, every=every, cores=cores, tell=tell, say=say
@@ -192,7 +193,7 @@ def open_training(
             examples,
             terms,
             only_when=only_when,
-            every=every,
+            every=every and min(every, limits.IDLE_PAUSE_SECONDS),
             cores=cores,
             tell=count,
             say=say,
@@ -203,7 +204,7 @@ def open_training(
         else:
             participant.run(None if rounds is None else rounds - done)
 
-    with _claim_task(folder, terms.task, data, api, http, say) as client:
+    with _claim_task(folder, terms.task, data, terms.rules.read, api, http, say) as client:
         say(_cores_used(terms, cores))
         yield train
 
@@ -220,14 +221,14 @@ def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], 
 
 @contextmanager
 def _claim_task(
-    folder: Path, task: str, data: Path, api: str | None, http: Http, say: Callable[[str], None]
+    folder: Path, task: str, data: Path, settings: SiteData, api: str | None, http: Http, say: Callable[[str], None]
 ) -> Iterator[DeviceApi]:
     """Keep other processes from training the task, and `--keep` out of its data. Yield the device's client of the API."""
-    client = DeviceApi(*_load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
+    client = DeviceApi(*load_enrolment(folder, task, api), http, transfers=Transfers(http, say))
     own = folder / "training" / task
     own.mkdir(parents=True, exist_ok=True)
     with alone(own / "lock", f"task {task} is being trained"):
-        claim_for_training(data, own, Disk())
+        claim_for_training(data, own, Disk(), settings)
         yield client
 
 
@@ -267,7 +268,7 @@ def _participant(
     )
 
 
-def _load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, PrivateKey]:
+def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, PrivateKey]:
     """Return the device's identity with the API's current URL, and its key."""
     check_task(task)
     identity, key = read_identity(folder)
@@ -281,5 +282,5 @@ def alone(file: Path, what: str) -> Iterator[None]:
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
-            raise UsageError(f"{what} on this device already") from error
+            raise DeviceBusy(f"{what} on this device already") from error
         yield

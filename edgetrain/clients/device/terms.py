@@ -71,7 +71,7 @@ class Terms:
 
 def check_task(task: str) -> None:
     """Raise `UsageError` if this is not the name of a task."""
-    if not is_id(task):
+    if not isinstance(task, str) or not is_id(task):
         raise UsageError(f"the task is {task!r}: expected 1 to 64 of A-Z a-z 0-9 - _")
 
 

@@ -26,6 +26,13 @@ def is_named(value: object) -> bool:
     return is_frame(value) or isinstance(value, Mapping)
 
 
+def is_single_row(value: object) -> bool:
+    """Return whether the value is a dict of cells, and not one of columns."""
+    return isinstance(value, Mapping) and not any(
+        np.iterable(one) and not isinstance(one, str) for one in value.values()
+    )
+
+
 def list_column_names(named: Any) -> list[str]:
     """Return the names of a DataFrame's columns, or a dict's keys."""
     return [*map(str, named.columns if is_frame(named) else named)]

@@ -58,6 +58,8 @@ class Predictor:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.form: Form | None = None
+        #: The version's `task.json`, unless it has a `detector.json`.
+        self.spec: TaskSpec | None = None
         #: The column from which training reads the classes of a table.
         self.label_column: str = "label"
         self.model: FrozenModel | OnnxModel
@@ -72,7 +74,7 @@ class Predictor:
             self.detector = detector = Detector(folder, threads, delegate)
             self.interface, self.model = describe_interface(detector.spec), detector.model
             return
-        spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
+        self.spec = spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
         self.label_column = spec.preprocessing.get(LABEL_COLUMN) or self.label_column
         if spec.kind == "detection" and spec.trainer is None:
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")

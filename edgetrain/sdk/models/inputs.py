@@ -23,6 +23,7 @@ from edgetrain.datasets.tables.frames import (
     convert_to_table,
     is_frame,
     is_named,
+    is_single_row,
 )
 from edgetrain.errors import UsageError
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
@@ -113,10 +114,7 @@ def _in_memory(encoder: InputEncoder, data: Any, items: Sequence[Any]) -> Inputs
     interface = encoder.interface
     if items and all(isinstance(item, bytes) for item in items):
         return encoder.read_bytes(items)
-    is_row = isinstance(data, Mapping) and not any(
-        np.iterable(value) and not isinstance(value, str) for value in data.values()
-    )
-    if is_row or (not is_named(data) and (not items or isinstance(items[0], Mapping))):
+    if is_single_row(data) or (not is_named(data) and (not items or isinstance(items[0], Mapping))):
         return parse_instances(interface, items, where="the rows")
     if is_named(data):
         if not encoder.kind.reads_tables:

@@ -12,6 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
@@ -52,7 +53,7 @@ class Predictions:
         notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers.
         files: The file of each row, if they are images' files or in several files. Several recordings' bytes are numbered from 0.
         objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
-        version: The version that answered, unless the model was a folder or a simulation's.
+        version: The version that answered, unless the model was a downloaded folder or a simulation's.
         starts: Where each window begins: in its log's own time (a number, or a date in ISO 8601), or in seconds of its sound.
         ends: Where it ends. For a forecast, this is the time of its last reading.
         at: The time that each forecast is for.
@@ -118,7 +119,7 @@ def predict(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptio
     """Apply a model to new rows, arrays, images, logs or sounds, on this machine. They are read and encoded as its training data were.
 
     Args:
-        model: The folder of a downloaded version, or that of a simulation.
+        model: The folder of a downloaded version, of a simulation, or of a device. If a device runs several tasks, add `/tasks/TASK`.
         rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
             `.npz` file; the file or the bytes of an image or a sound, or a list of them; or a folder of such files. It needs no labels.
         **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
@@ -131,13 +132,27 @@ def predict(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptio
 
 def predict_in_batches(model: str | Path, rows: "RowsLike") -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
-    folder = _find_model_folder(model)
+    folder, version = _find_device_version(model) or (_find_model_folder(model), None)
     try:
         with quiet():  # LiteRT prints a greeting
             predictor = Predictor(folder, in_batches=True)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
-    return answer_in_batches(predictor.encoder, rows, predictor.answer_examples)
+    batches = answer_in_batches(predictor.encoder, rows, predictor.answer_examples)
+    return (replace(batch, version=version) for batch in batches)
+
+
+def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
+    """Return the folder and the number of the version that a device runs, or None if `model` is not a device's folder."""
+    path = from_home(model)
+    if not belongs_to_device(path):
+        return None
+    from edgetrain.clients.device.installed import find_installed, find_task_folder, make_no_version_error
+
+    if (installed := find_installed(find_task_folder(path))) is None:
+        raise make_no_version_error(path)
+    folder, manifest = installed
+    return folder, manifest.version
 
 
 def _find_model_folder(model: str | Path) -> Path:

@@ -2,64 +2,18 @@
 
 import os
 import subprocess
-import sys
-from functools import cache
-from importlib.metadata import packages_distributions, requires
 from pathlib import Path
 
 import numpy as np
 import pytest
-from packaging.requirements import Requirement
-from packaging.utils import canonicalize_name
 
 from edgetrain.common.installation import install_command
+from tests.helpers.devices.core_install import absent, make_core_command
 from tests.helpers.project import ROOT
-
-#: The requirements of a device in the checkout, independently of the installed version.
-DECLARED = (ROOT / "requirements" / "device.in").read_text().split()
-#: A Raspberry Pi with a 64-bit system.
-DEVICE = {"platform_machine": "aarch64", "sys_platform": "linux", "extra": ""}
-#: Runs the command line in a Python that has some packages only.
-RUN = """
-import sys
-absent = set(sys.argv.pop(1).split(","))
-class Absent:
-    def find_spec(self, name, path=None, target=None):
-        if name.split(".")[0] in absent:
-            raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-sys.meta_path.insert(0, Absent())
-from edgetrain.cli import main
-sys.exit(main())
-"""
-
-
-def closure(name: str) -> set[str]:
-    """Return the distributions that installing `name` without extras adds to a device."""
-    found, waiting = set(), [name]
-    while waiting:
-        current = canonicalize_name(waiting.pop())
-        if current in found:
-            continue
-        found.add(current)
-        needed = map(Requirement, (DECLARED if current == "edgetrain" else requires(current)) or [])
-        waiting += [
-            requirement.name
-            for requirement in needed
-            if requirement.marker is None or requirement.marker.evaluate(DEVICE)
-        ]
-    return found
-
-
-@cache
-def absent() -> str:
-    """Return the import names that only extras install."""
-    core = closure("edgetrain")
-    brought = packages_distributions()
-    return ",".join(top for top, names in brought.items() if not core & {canonicalize_name(name) for name in names})
 
 
 def edgetrain(*arguments: str, home: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-c", RUN, absent(), *arguments]
+    command = make_core_command(*arguments)
     environment = {**os.environ, "HOME": str(home), "XDG_CACHE_HOME": str(home)}
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
 

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from edgetrain.cli.display import scores
+from edgetrain.common.text.figures import format_decimal
 
 if TYPE_CHECKING:
     from edgetrain.clients.device.training import Contribution
@@ -12,7 +12,7 @@ def describe_contribution(done: "Contribution") -> str:
     """Return one line with the round, the numbers of examples, and whether the result was counted."""
     tested = f"{done.tested:,} test examples, " if done.tested else ""
     examples = f"{done.num_examples:,} examples, " if done.num_examples else ""
-    loss = "" if done.loss is None else f"loss {scores.decimal(done.loss)}, "
+    loss = "" if done.loss is None else f"loss {format_decimal(done.loss)}, "
     outcome = done.state if done.state == "counted" else f"{done.state}: {done.reason}"
     if done.is_evaluation:
         return f"last model of {done.run_id}: {tested}{outcome}"

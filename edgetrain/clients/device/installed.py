@@ -1,0 +1,49 @@
+"""Read which version a device runs. Nothing is changed or locked, so another process may run the device meanwhile."""
+
+from pathlib import Path
+
+from edgetrain.clients.device.disk import Disk
+from edgetrain.clients.device.home import IDENTITY_FILE
+from edgetrain.clients.device.releases import Releases
+from edgetrain.clients.device.state import StateFile
+from edgetrain.common.text.folders import folders_in
+from edgetrain.contracts import Manifest
+from edgetrain.errors import UsageError
+
+
+def find_task_folder(path: Path) -> Path:
+    """Return the folder of a device's task: `path` itself, or the only task with a version of the device in `path`.
+
+    Raises:
+        UsageError: the device runs no task, or several.
+    """
+    if not (path / IDENTITY_FILE).is_file():
+        return path
+    tasks = [own for own in folders_in(path / "tasks") if read_running_release(own)]
+    if not tasks:
+        raise make_no_version_error(path)
+    if len(tasks) > 1:
+        raise UsageError(f"the device in {path} runs several tasks: expected one of {', '.join(map(str, tasks))}")
+    return tasks[0]
+
+
+def read_running_release(own: Path) -> str | None:
+    """Return the name of the release that runs in a task's folder."""
+    return StateFile(own, Disk()).state.running
+
+
+def find_installed(own: Path) -> tuple[Path, Manifest] | None:
+    """Return the folder and the manifest of a task's running version, or those of its fallback if its files are damaged."""
+    state = StateFile(own, Disk()).state
+    for release in filter(None, (state.running, state.fallback)):
+        releases = Releases(own / "versions", Disk())
+        if (manifest := releases.manifest(release)) is not None:
+            return releases.path(release), manifest
+    return None
+
+
+def make_no_version_error(folder: Path) -> UsageError:
+    """Return the error for a prediction from the folder of a device or its task, before a version has arrived."""
+    return UsageError(
+        f"{folder} has no version yet: the operator has to roll one out, and the device has to run the task with a network"
+    )

@@ -1,0 +1,61 @@
+"""Answer a program's input on a device, with the counts, the health and the fallback of `device run`."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.refusals import classify_unanswered
+from edgetrain.datasets.tables.frames import is_named, list_column_names
+from edgetrain.errors import InputInvalid, ModelDiverged, PictureInvalid, UsageError
+from edgetrain.federated.fleet.health import describe_cause
+from edgetrain.inputs.encoders import EncodedInputs
+from edgetrain.models.inference.answers import Answers
+from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, join_predictions
+
+
+def answer_rows(running: Running, rows: Any, device: Device | None = None) -> Predictions:
+    """Return a version's answers for what `edgetrain.predict` takes. The `device` counts them."""
+
+    def answer(batch: EncodedInputs) -> Answers:
+        seen = None if device is None else device.predict(batch, running)
+        return running.predictor.answer_examples(batch) if seen is None else seen.answers
+
+    batches = answer_in_batches(running.predictor.encoder, rows, answer)
+    return replace(join_predictions(batches), version=running.version)
+
+
+def answer_or_fall_back(device: Device, running: Running, rows: Any, say: Callable[[str], None]) -> Predictions:
+    """Do the same as `answer_rows`, and record the device's health. If only the previous version answers, it takes over."""
+    try:
+        found = answer_rows(running, rows, device)
+    except (InputInvalid, PictureInvalid, ModelDiverged) as error:
+        refusal = classify_unanswered(str(error), error, running.predictor.interface, _find_header(rows))
+        if isinstance(error, InputInvalid):  # the model's own errors have their rule
+            cause = describe_cause(refusal.cause, refusal.columns)
+            if message := device.models.fall_back_if(partial(_can_answer, rows), running, cause):
+                say(f"{message}. It had said: {error}")
+        successor = device.models.running
+        if successor is not None and successor is not running:
+            return answer_or_fall_back(device, successor, rows, say)
+        device.health.count(running.version, refusal=refusal)
+        raise
+    device.health.count(running.version, len(found.values))
+    return found
+
+
+def _can_answer(rows: Any, running: Running) -> bool:
+    try:
+        answer_rows(running, rows)
+    except (UsageError, PictureInvalid, ModelDiverged):
+        return False
+    return True
+
+
+def _find_header(rows: Any) -> list[str] | None:
+    """Return the names of the columns of rows that are in memory."""
+    if isinstance(rows, list | tuple) and rows and isinstance(rows[0], Mapping):
+        rows = rows[0]
+    return list_column_names(rows) if is_named(rows) else None

@@ -1,0 +1,70 @@
+"""Turn an image and its objects into the files of a detector's example, in the layout of `device run --keep`."""
+
+from collections.abc import Sequence
+from numbers import Real
+from pathlib import Path
+from typing import Any, Final
+
+from edgetrain.clients.device.keeping import CLASSES_FILE, format_yolo_line
+from edgetrain.common.text.decoding import decode
+from edgetrain.common.text.folders import files_below
+from edgetrain.common.text.names import listed, plain
+from edgetrain.datasets.boxes.yolo_config import CONFIGS, is_list_of_classes
+from edgetrain.errors import InputInvalid, PictureInvalid, UsageError
+from edgetrain.inputs.images.photographs import scale
+from edgetrain.models.detection.detections import Detection
+from edgetrain.sdk.device.example_files import ExampleFiles, name_by_content, read_bytes
+
+EXPECTED: Final = "a list of (class, xmin, ymin, xmax, ymax), in fractions of the image's size"
+
+
+def are_boxes(labels: Any) -> bool:
+    """Return whether labels are a list of objects, each with the name of its class and four numbers."""
+    return isinstance(labels, list | tuple) and all(map(_is_box, labels))
+
+
+def _is_box(one: Any) -> bool:
+    match one:
+        case [str(), Real(), Real(), Real(), Real()]:
+            return True
+    return False
+
+
+def convert_boxes(image: Any, boxes: Any, data: Path, known: Sequence[str]) -> ExampleFiles:
+    """Return the files to add to the folder `data`, with the image last. `known` are the classes of the running version, if any."""
+    if not are_boxes(boxes):
+        raise InputInvalid(f"the labels are not the objects of one image: expected {EXPECTED}")
+    try:
+        body = scale(read_bytes(image))
+    except PictureInvalid as error:
+        raise InputInvalid(f"the image is invalid: {error}") from error
+    names, lines = _read_classes(data, known), []
+    for name, xmin, ymin, xmax, ymax in boxes:
+        if not (0 <= xmin < xmax <= 1 and 0 <= ymin < ymax <= 1 and name.strip()):
+            raise InputInvalid(f"an object is {(name, xmin, ymin, xmax, ymax)}: expected {EXPECTED}")
+        if known and plain(name) not in map(plain, known):
+            raise InputInvalid(f"an object has the class {name!r}: expected one of {listed(known)}")
+        if plain(name) not in map(plain, names):
+            names.append(" ".join(name.split()))
+        number = [*map(plain, names)].index(plain(name))
+        lines.append(format_yolo_line(Detection(number, 1.0, xmin, ymin, xmax, ymax)))
+    stem = name_by_content(body)
+    classes = "".join(f"{name}\n" for name in names)
+    files = {CLASSES_FILE: classes.encode(), f"{stem}.txt": "".join(lines).encode(), f"{stem}.jpg": body}
+    return ExampleFiles("yolo", files)
+
+
+def _read_classes(data: Path, known: Sequence[str]) -> list[str]:
+    """Return the classes in the order of their numbers in a folder's label files."""
+    files, own = [*files_below(data)], data / CLASSES_FILE
+    for file in files:
+        if file.parent != data or file.suffix.lower() in CONFIGS or (is_list_of_classes(file) and file != own):
+            raise UsageError(
+                f"{data} has {file.relative_to(data)}: boxes are only added to a folder with NAME.jpg, NAME.txt and {CLASSES_FILE} "
+                "next to each other. Train on such a folder, or write the files in your layout"
+            )
+    if own in files:
+        return decode(own.read_bytes(), str(own)).rstrip().splitlines()
+    if files and not known:
+        raise UsageError(f"no version has arrived yet, so the classes' numbers are unknown: list the classes in {own}")
+    return [*known]

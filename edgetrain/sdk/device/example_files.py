@@ -1,0 +1,246 @@
+"""Turn a program's labelled examples into the files that a device trains on."""
+
+import csv
+import hashlib
+import io
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from os import PathLike
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+from PIL import Image
+
+from edgetrain.clients.device.keeping import name_class_folders
+from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.names import listed, plain
+from edgetrain.common.text.paths import from_home
+from edgetrain.contracts import SiteData
+from edgetrain.datasets.tables.frames import (
+    convert_labels,
+    convert_to_array,
+    convert_to_log,
+    convert_to_table,
+    is_named,
+    is_single_row,
+)
+from edgetrain.errors import InputInvalid, PictureInvalid
+from edgetrain.inputs.arrays.encode import ensure_batch_axis
+from edgetrain.inputs.declarations import find_served_settings
+from edgetrain.inputs.images.decoding import OwnImage, read_pixels
+from edgetrain.inputs.logs.spec import Windows
+from edgetrain.inputs.tables.spec import ENDINGS
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.predictor import Predictor
+
+EXPECTED: Final = "rows by column name, an array of numbers, or the files or bytes of images or sounds"
+#: The endings of files that have their labels in them, and their formats.
+LABELLED: Final = {".npz": "npz", **dict.fromkeys(ENDINGS, "csv")}
+
+
+@dataclass(frozen=True)
+class ExampleFiles:
+    """Files of one `format`, by their paths below a folder. They have to give at least `count` examples.
+
+    Rows that may be appended to earlier ones have the `header` with which their only file begins.
+    """
+
+    format: str
+    files: Mapping[str, bytes]
+    count: int = 1
+    header: bytes | None = None
+
+
+def convert_examples(
+    rows: Any, labels: Any, predictor: Predictor | None, settings: SiteData, present: str | None
+) -> ExampleFiles:
+    """Return the files for the arguments of `Device.add`. `present` is the format of the folder's examples, if it has any."""
+    log = None if predictor is None else find_served_settings(predictor.interface)
+    if isinstance(log, Windows) and log.is_forecast:
+        if labels is not None:
+            raise InputInvalid("a forecast learns from the later rows of its log: leave out the labels")
+        rows = convert_to_log(rows, log.time_column, log.channels[0])
+    items = [*rows] if isinstance(rows, list | tuple) else [rows]
+    if not items:
+        raise InputInvalid(f"there are no examples: expected {EXPECTED}")
+    if all(isinstance(item, str | PathLike) and Path(item).suffix.lower() in LABELLED for item in items):
+        return _copy_labelled_files(items, labels)
+    if all(isinstance(item, str | PathLike | bytes) for item in items):
+        return _sort_into_classes(items, labels, predictor)
+    if is_named(rows) or all(isinstance(item, Mapping) for item in items):
+        return _write_table(_collect_table(rows), labels, predictor, settings)
+    return _convert_array(rows, labels, predictor, settings, present)
+
+
+def read_bytes(item: Any) -> bytes:
+    """Return the content of a file, bytes as they are, or an image's pixels as PNG."""
+    if isinstance(item, bytes):
+        return item
+    if isinstance(item, str | PathLike):
+        try:
+            return from_home(Path(item)).read_bytes()
+        except OSError as error:
+            raise InputInvalid(f"{item} cannot be read ({error.strerror}): expected a file") from error
+    pixels = convert_to_array("the image", item)
+    if pixels.dtype != np.uint8 or pixels.shape[2:] not in ((1,), (3,)) or not pixels.size:
+        raise InputInvalid(
+            f"the image is {pixels.dtype} of shape {[*pixels.shape]}: expected its file, or uint8 [height, width, 3]"
+        )
+    file = io.BytesIO()
+    Image.fromarray(pixels[..., 0] if pixels.shape[2] == 1 else pixels).save(file, "PNG")
+    return file.getvalue()
+
+
+def name_by_content(body: bytes) -> str:
+    """Return the stem of a new file. Adding the same content again then changes nothing."""
+    return f"added{hashlib.sha256(body).hexdigest()[:16]}"
+
+
+def _copy_labelled_files(paths: Sequence[Any], labels: Any) -> ExampleFiles:
+    if labels is not None:
+        raise InputInvalid(f"{paths[0]} has to contain its labels: leave out the argument")
+    endings = [Path(path).suffix.lower() for path in paths]
+    bodies = map(read_bytes, paths)
+    files = {name_by_content(body) + ending: body for body, ending in zip(bodies, endings, strict=True)}
+    return ExampleFiles(_require_one_format({LABELLED[ending] for ending in endings}), files)
+
+
+def _require_one_format(formats: set[str]) -> str:
+    if len(formats) > 1:
+        raise InputInvalid(f"the files have the formats {listed(sorted(formats))}: expected only one")
+    return formats.pop()
+
+
+def _list_labels(labels: Any, count: int) -> list[Any]:
+    """Return a label for each example, from that many or from one for all."""
+    given = convert_labels("the labels", labels)
+    if given.dtype == object or (given.dtype.kind == "f" and not np.isfinite(given).all()):
+        raise InputInvalid("a label is missing: expected a text or a number for each example, or one for all")
+    if not given.ndim:
+        return [given.item()] * count
+    if given.shape != (count,):
+        raise InputInvalid(f"the labels have the shape {[*given.shape]}: expected [{count}], or one label for all")
+    return [*given.tolist()]
+
+
+def _sort_into_classes(items: Sequence[Any], labels: Any, predictor: Predictor | None) -> ExampleFiles:
+    files, formats = {}, set()
+    for at, (item, label) in enumerate(zip(items, _list_labels(labels, len(items)), strict=True)):
+        body = read_bytes(item)
+        found, ending = _recognise_media(body, str(item) if isinstance(item, str | PathLike) else f"example {at}")
+        formats.add(found)
+        files[f"{_name_class_folder(label, predictor)}/{name_by_content(body)}{ending}"] = body
+    return ExampleFiles(_require_one_format(formats), files, len(files))
+
+
+def _name_class_folder(label: Any, predictor: Predictor | None) -> str:
+    if predictor is None:
+        if name_class_folders([str(label)]) != [str(label)]:
+            raise InputInvalid(f"the class {label!r} cannot be the name of a folder: give its number")
+        return str(label)
+    classes = Classes(predictor.interface.labels)
+    if (number := classes.number_of(label)) is None:
+        raise InputInvalid(f"an example {classes.refusal(label)}")
+    return name_class_folders(classes.names)[number] if classes.names else str(number)
+
+
+def _recognise_media(body: bytes, where: str) -> tuple[str, str]:
+    """Return the format and the ending of an image or a sound."""
+    try:
+        read_pixels(OwnImage(body))
+    except PictureInvalid as error:
+        import soundfile
+
+        try:
+            name = soundfile.info(io.BytesIO(body)).format.lower()
+        except soundfile.LibsndfileError:
+            raise InputInvalid(f"{where} is neither a sound nor a valid image: {error}") from error
+        return "audio", ".wav" if name == "wavex" else f".{name}"
+    with Image.open(io.BytesIO(body)) as image:
+        return "images", ".jpg" if image.format in ("JPEG", "MPO") else f".{image.format}".lower()
+
+
+def _convert_array(
+    rows: Any, labels: Any, predictor: Predictor | None, settings: SiteData, present: str | None
+) -> ExampleFiles:
+    x = convert_to_array("the input", rows)
+    if x.dtype.kind not in "fiub" or not x.ndim:
+        raise InputInvalid(f"the examples are {type(rows).__name__}: expected {EXPECTED}")
+    takes_images = predictor is not None and predictor.interface.takes == "pictures"
+    if present == "images" or (present is None and takes_images):
+        return _sort_into_classes([*x] if x.ndim == 4 else [x], labels, predictor)
+    y = convert_labels("the labels", labels)
+    if predictor is None:
+        batch = x if y.ndim else x[None]
+    elif isinstance(read := ensure_batch_axis(predictor.interface, x), Table):
+        return _write_table(read, labels, predictor, settings)
+    else:
+        batch = read
+    if not y.ndim or y.dtype == object:
+        y = np.array(_list_labels(labels, len(batch)))
+    elif batch.ndim > x.ndim and len(y) != 1:  # one example with several labels
+        y = y[None]
+    file = io.BytesIO()
+    np.savez(file, x=batch, y=y)
+    return ExampleFiles("npz", {f"{name_by_content(file.getvalue())}.npz": file.getvalue()}, len(batch))
+
+
+def _collect_table(rows: Any) -> Table:
+    """Return a DataFrame, a dict of columns, one row or a list of rows as a table."""
+    if is_single_row(rows):
+        rows = [rows]
+    if not is_named(rows):
+        for at, row in enumerate(rows):
+            if row.keys() != rows[0].keys():
+                raise InputInvalid(f"row {at} has other columns than row 0: expected the same, with None for a gap")
+        rows = {name: [row[name] for row in rows] for name in rows[0]}
+    table = convert_to_table("the rows", rows)
+    if not len(table):
+        raise InputInvalid(f"there are no examples: expected {EXPECTED}")
+    return table
+
+
+def _write_table(table: Table, labels: Any, predictor: Predictor | None, settings: SiteData) -> ExampleFiles:
+    columns = [(name, cells.tolist()) for name, cells in zip(table.names, table.columns, strict=True)]
+    if labels is not None:
+        label_column = settings.label_column or _name_label_column(predictor)
+        if plain(label_column) in map(plain, table.names):
+            raise InputInvalid(f"the rows have their labels in the column {label_column}: leave out the argument")
+        columns.append((label_column, _list_labels(labels, len(table))))
+    names = [name for name, _ in columns]
+    positions = [str(number) for number in range(1, len(names) + 1)]
+    is_numbered = {*names} == {*positions} and not settings.header
+    if is_numbered:
+        columns.sort(key=lambda column: int(column[0]))
+    header = _format_rows([] if is_numbered else [names], settings).encode("utf-8-sig")
+    body = header + _format_rows([*zip(*(cells for _, cells in columns), strict=True)], settings).encode()
+    files = {f"{name_by_content(body)}.csv": body}
+    may_be_log = len(table) > 1 if predictor is None else predictor.interface.takes == "logs"
+    return ExampleFiles("csv", files) if may_be_log else ExampleFiles("csv", files, len(table), header)
+
+
+def _name_label_column(predictor: Predictor | None) -> str:
+    if predictor is None:
+        raise InputInvalid(
+            "no version has arrived yet, so the name of the label column is unknown: put the labels into the rows, under that name"
+        )
+    learned = (predictor.label_column,) if predictor.form is None else predictor.form.learned
+    if len(learned) > 1:
+        raise InputInvalid(f"the task predicts {listed(learned)}: put the labels into the rows, under these names")
+    return learned[0]
+
+
+def _format_rows(rows: Sequence[Sequence[Any]], settings: SiteData) -> str:
+    mark = "," if settings.decimal_mark == "comma" else "."
+    text = io.StringIO()
+    writer = csv.writer(text, delimiter=";" if mark == "," else ",")
+    writer.writerows([_format_cell(cell, mark) for cell in row] for row in rows)
+    return text.getvalue()
+
+
+def _format_cell(cell: Any, decimal_mark: str) -> str:
+    if isinstance(cell, float | np.floating):
+        return "" if math.isnan(cell) else str(cell).removesuffix(".0").replace(".", decimal_mark)
+    return "" if cell is None else str(cell)

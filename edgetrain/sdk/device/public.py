@@ -1,0 +1,231 @@
+"""`edgetrain.Device`: an enrolled device in its owner's program."""
+
+import atexit
+import math
+import threading
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Self
+
+from edgetrain import limits
+from edgetrain.clients.device import http
+from edgetrain.clients.device.background import Background
+from edgetrain.clients.device.home import choose_folder
+from edgetrain.clients.device.installed import make_no_version_error
+from edgetrain.clients.device.kept_apart import read_claimed_data
+from edgetrain.clients.device.outcomes import describe_contribution
+from edgetrain.clients.device.running import Pauses
+from edgetrain.clients.device.sharing import Sharing
+from edgetrain.clients.device.starting import load_enrolment, open_device, open_training
+from edgetrain.clients.device.terms import Terms, terms_of_options
+from edgetrain.clients.device.threads import WatchedThreads
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.paths import from_home
+from edgetrain.errors import ApiUnavailable, DeviceBusy, UsageError
+from edgetrain.sdk.device.adding import ExampleFolder
+from edgetrain.sdk.device.answering import answer_or_fall_back, answer_rows
+from edgetrain.sdk.device.versions import Versions
+from edgetrain.sdk.models.predictions import Predictions
+from edgetrain.sdk.sites.device_policy import read_device_terms, terms_of_policy
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.argument_types import RowsLike
+
+
+class Device:
+    """One task on an enrolled device: `edgetrain device run` in your program (docs/devices.md). Threads may share it.
+
+    Until it is closed, it installs new versions and reports its health in the background. It never uploads an input.
+    While another process runs the task, it answers with that process's version, and its answers are not counted.
+
+    Args:
+        task: The task's name.
+        folder: That of `edgetrain device enrol`. The default is `EDGETRAIN_DEVICE_DIR`, or else `~/.edgetrain-device`.
+        train: Take part in the task's runs in the background, with the examples in this folder. It is created if it is missing.
+        policy: Only train and share counts within this policy (docs/site_policy.md).
+        share_counts: Send histograms of the input and the answers to the operator.
+        updates: If False, only read the versions that `edgetrain device run` installs, and never take its place.
+        every: The seconds between two polls. By default the API sets the pace.
+        api: The API's URL, if it has changed since the enrolment.
+        progress: Whether to print new versions, rounds and warnings to standard error.
+
+    Raises:
+        DeviceNotEnrolled: The folder has no device.
+        DeviceBusy: Another process trains the task although `train` is given, or runs it although `share_counts` is.
+    """
+
+    def __init__(
+        self,
+        task: str,
+        folder: str | Path | None = None,
+        *,
+        train: str | Path | None = None,
+        policy: str | Path | None = None,
+        share_counts: bool = False,
+        updates: bool = True,
+        every: float | None = None,
+        api: str | None = None,
+        progress: bool | Reporter = True,
+    ) -> None:
+        _check_arguments(every, folder=folder, train=train, policy=policy)
+        if share_counts and not updates:
+            raise UsageError("with updates=False, no answers are counted: leave out share_counts=True")
+        self._task, self._home, self._updates = task, choose_folder(folder), updates
+        load_enrolment(self._home, task, api)
+        self._own, self._say = self._home / "tasks" / task, choose_reporter(progress).note
+        self._lock, self._threads, self._is_closed = threading.RLock(), WatchedThreads(), False
+        self._examples = ExampleFolder()
+        data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
+        sharing = Sharing(terms) if share_counts else None
+        start = partial(
+            open_device, self._home, task, send="none", api=api, http=http.UrllibHttp(), say=self._say, sharing=sharing
+        )
+        self._versions = Versions(self._own, start, Pauses.choose(every), self._say)
+        with ExitStack() as opened:
+            opened.callback(self._versions.close)
+            if updates:
+                self._start_updates(share_counts=share_counts)
+            if data is not None:
+                self._start_training(opened, data, terms, api, every)
+            self._opened = opened.pop_all()
+        atexit.register(self.close)
+
+    @property
+    def version(self) -> int | None:
+        """The version that answers now; None until the first one has arrived."""
+        with self._lock:
+            self._check_open()
+            running = self._versions.find_running()
+        return None if running is None else running.version
+
+    def predict(self, rows: "RowsLike") -> Predictions:
+        """Answer whatever `edgetrain.predict` takes with the version that is rolled out. This needs no network.
+
+        Raises:
+            UsageError: No version has arrived yet, or the input is invalid.
+        """
+        with self._lock:
+            self._check_open()
+            device = self._versions.device
+            if (running := self._versions.find_running()) is None:
+                raise make_no_version_error(self._own)
+            if device is None:
+                return answer_rows(running, rows)
+            return answer_or_fall_back(device, running, rows, self._say)
+
+    def update(self) -> int | None:
+        """Ask for a new version now, and return `version`. Without a network, it prints a warning and keeps its version.
+
+        Raises:
+            DeviceRefused: The device was revoked.
+        """
+        self._check_open()
+        try:
+            if self._updates:
+                self._versions.update()
+        except ApiUnavailable as error:
+            self._say(str(error))
+        return self.version
+
+    def add(self, rows: "RowsLike", labels: Any = None) -> tuple[Path, ...]:
+        """Store labelled examples for the next round, and return the files that have them. They never leave the device.
+
+        They go to the folder on which the device trains the task, or last did: that of `train`, or of a command.
+
+        Args:
+            rows: Rows by column name, which for a task of logs are one recording; the file of a table or a log; arrays; or the
+                files or bytes of images or sounds.
+            labels: One for each example, or one for all. Rows may have theirs in the task's columns instead. For a detector, give
+                one image, and its objects as `(class, xmin, ymin, xmax, ymax)` in fractions of its size.
+
+        Raises:
+            UsageError: There is no such folder, or training could not use all of the examples. None is stored then.
+        """
+        with self._lock:
+            self._check_open()
+            running = self._versions.find_running()
+        claimed = read_claimed_data(self._home / "training" / self._task)
+        if claimed is None:
+            raise UsageError(f'this device has no folder for examples of task {self._task}: expected train="FOLDER"')
+        return self._examples.add(*claimed, None if running is None else running.predictor, rows, labels)
+
+    def close(self) -> None:
+        """Stop the updates and the training. The end of a `with` block or of the program does this, too."""
+        with self._lock:
+            self._is_closed = True
+            opened = self._opened.pop_all()
+        atexit.unregister(self.close)
+        opened.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise UsageError("this device is closed: open it again with edgetrain.Device")
+        self._threads.check()
+
+    def _start_updates(self, *, share_counts: bool) -> None:
+        if not self._versions.take_over():
+            other = f"another process or object runs task {self._task} on this device"
+            if share_counts:
+                raise DeviceBusy(f"{other}, and only its answers are counted: stop it, or leave out share_counts=True")
+            self._say(f"{other}: this one uses the same versions, and its answers are not counted")
+        self._versions.start_polling(self._threads)
+
+    def _start_training(
+        self, opened: ExitStack, data: Path, terms: Terms, api: str | None, every: float | None
+    ) -> None:
+        try:
+            if not data.exists():
+                data.mkdir(parents=True)
+        except OSError as error:
+            raise UsageError(
+                f"{data} cannot be created ({error.strerror}): expected another folder as train"
+            ) from error
+        training = open_training(
+            self._home,
+            data.absolute(),
+            terms,
+            api=api,
+            only_when=(),
+            every=every,
+            rounds=None,
+            once=False,
+            http=http.UrllibHttp(),
+            tell=lambda done: self._say(describe_contribution(done)),
+            say=self._say,
+        )
+        try:
+            take_part = opened.enter_context(training)
+        except DeviceBusy as error:
+            raise DeviceBusy(
+                f"{error}: leave out train and policy. `add` then uses the folder of that training"
+            ) from error
+        pause = min(every or math.inf, limits.DEVICE_POLL_SECONDS)
+        opened.enter_context(Background(take_part, self._say, pause, threads=self._threads))
+
+
+def _check_arguments(every: object, **paths: object) -> None:
+    if every is not None and not (isinstance(every, int | float) and 1 <= every < math.inf):
+        raise UsageError(f"every is {every!r}: expected a number of seconds from 1")
+    for name, path in paths.items():
+        if path == "" or not isinstance(path, str | Path | None):
+            raise UsageError(f"{name} is {path!r}: expected a path")
+
+
+def _choose_terms(
+    task: str, train: str | Path | None, policy: str | Path | None, *, share_counts: bool
+) -> tuple[Path | None, Terms]:
+    """Return the folder to train on, if there is one, and what the owner allows."""
+    data = None if train is None else from_home(train)
+    if policy is None:
+        return data, terms_of_options(task)
+    terms = read_device_terms(from_home(policy), task)
+    if share_counts and data is None and terms.rules.data is None:  # a policy may be only for counts
+        return None, terms
+    return terms_of_policy(from_home(policy), task, data, option="train")

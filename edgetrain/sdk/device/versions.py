@@ -1,0 +1,129 @@
+"""Give a program the version that a device runs: by running the task, or by reading what another process installs."""
+
+import threading
+from collections.abc import Callable
+from contextlib import AbstractContextManager, ExitStack
+from pathlib import Path
+
+from edgetrain.clients.device.background import STOP_SECONDS
+from edgetrain.clients.device.device import Device
+from edgetrain.clients.device.doubts import Doubts
+from edgetrain.clients.device.greeting import skip_greeting
+from edgetrain.clients.device.installed import find_installed, read_running_release
+from edgetrain.clients.device.models import Running
+from edgetrain.clients.device.running import Pauses, Runner
+from edgetrain.clients.device.starting import alone
+from edgetrain.clients.device.threads import WatchedThreads
+from edgetrain.errors import DeviceBusy, SelfTestFailed
+from edgetrain.models.inference.self_test import load_tested
+
+
+class Versions:
+    """The versions in a task's folder `own`. `device` is None unless this object runs the task, which `open_device` starts."""
+
+    def __init__(
+        self,
+        own: Path,
+        open_device: Callable[[], AbstractContextManager[Device]],
+        pauses: Pauses,
+        say: Callable[[str], None],
+    ) -> None:
+        self._own, self._open_device, self._pauses, self._say = own, open_device, pauses, say
+        self.device: Device | None = None
+        self._runner: Runner | None = None
+        self._opened = ExitStack()
+        self._speaking, self._stopped = threading.Lock(), threading.Event()
+        self._thread: threading.Thread | None = None
+        self._was_free = False
+        #: The version that was read from the other process's files.
+        self._read: Running | None = None
+
+    def take_over(self) -> bool:
+        """Run the task from now on, unless another process does. Return whether this object runs it."""
+        if self.device is None:
+            try:
+                self.device = self._opened.enter_context(self._open_device())
+            except DeviceBusy:
+                return False
+            self._runner = Runner(self.device, None, pauses=self._pauses, tell=lambda _: None, say=self._say)
+            self._read = None
+        return True
+
+    def find_running(self) -> Running | None:
+        """Return the version that answers now."""
+        if self.device is not None:
+            return self.device.models.running
+        while True:
+            release = read_running_release(self._own)
+            try:
+                running = self._load_installed(release)
+            except SelfTestFailed:
+                if release == read_running_release(self._own):
+                    raise
+            else:
+                # Otherwise the other process has replaced the files while they were read.
+                if running is not None or release == read_running_release(self._own):
+                    self._read = running
+                    return running
+
+    def _load_installed(self, release: str | None) -> Running | None:
+        read = self._read
+        if read is not None and read.release == release:
+            return read
+        if (installed := find_installed(self._own)) is None:
+            return None
+        folder, manifest = installed
+        if read is not None and read.release == folder.name:
+            return read
+        skip_greeting()
+        return Running(manifest.version, folder.name, load_tested(folder, manifest.golden), Doubts.read(manifest))
+
+    def update(self) -> None:
+        """Synchronise with the API now, unless another process runs the task. Raises as `Device.sync` does."""
+        with self._speaking:
+            if not self._stopped.is_set() and self.take_over() and self.device is not None:
+                self.device.sync()
+
+    def start_polling(self, threads: WatchedThreads) -> None:
+        """Poll in one of the `threads` until `close`. Without a version, wait for the first poll."""
+        pause = self.poll() if self.find_running() is None else 0
+        self._thread = threads.start("api", lambda: self._poll_until_closed(pause))
+
+    def poll(self) -> float:
+        """Do what `device run` does in each interval, and return the seconds until the next one."""
+        with self._speaking:
+            if self._runner is None and self._is_abandoned():
+                self.take_over()
+            return self._pauses.seconds if self._runner is None else self._runner.turn()
+
+    def _is_abandoned(self) -> bool:
+        """Return whether no process ran the task at this call and at the previous one. A service may be restarting."""
+        was_free = self._was_free
+        try:
+            with alone(self._own / "lock", "the task runs"):
+                self._was_free = True
+        except DeviceBusy:
+            self._was_free = False
+        return was_free and self._was_free
+
+    def _poll_until_closed(self, pause: float) -> None:
+        try:
+            while not self._stopped.wait(min(pause, threading.TIMEOUT_MAX)):
+                pause = self.poll()
+        finally:
+            self._release()
+
+    def _release(self) -> None:
+        with self._speaking, self._opened:
+            if self.device is not None:
+                self.device.sum_up_refusals()
+
+    def close(self) -> None:
+        """Store the counts, and release the task. During a slow request, its thread does that afterwards."""
+        self._stopped.set()
+        if self._thread is None:
+            self._release()
+            return
+        self._thread.join(STOP_SECONDS)
+        if self._thread.is_alive() and self.device is not None:
+            self.device.models.close()  # or the program's end would count as the version's crash
