@@ -68,7 +68,8 @@ def open_device(
     identity, key = load_enrolment(folder, task, api)
     disk, own = Disk(), folder / "tasks" / task
     own.mkdir(parents=True, exist_ok=True)
-    with alone(own / "lock", f"task {task} runs"), ExitStack() as locks:
+    remedy = ": stop the other process. If it is a Python program, let it open the device with updates=False"
+    with alone(own / "lock", f"task {task} runs", remedy), ExitStack() as locks:
         keeper = None
         if keep is not None:
             require_outside_training(keep.folder, folder / "training")
@@ -276,11 +277,11 @@ def load_enrolment(folder: Path, task: str, api: str | None) -> tuple[Identity, 
 
 
 @contextmanager
-def alone(file: Path, what: str) -> Iterator[None]:
+def alone(file: Path, what: str, remedy: str = "") -> Iterator[None]:
     """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
     with file.open("w") as handle:
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
-            raise DeviceBusy(f"{what} on this device already") from error
+            raise DeviceBusy(f"{what} on this device already{remedy}") from error
         yield

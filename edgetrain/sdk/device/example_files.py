@@ -23,6 +23,7 @@ from edgetrain.datasets.tables.frames import (
     convert_to_array,
     convert_to_log,
     convert_to_table,
+    is_frame,
     is_named,
     is_single_row,
 )
@@ -58,8 +59,8 @@ def convert_examples(
 ) -> ExampleFiles:
     """Return the files for the arguments of `Device.add`. `present` is the format of the folder's examples, if it has any."""
     log = None if predictor is None else find_served_settings(predictor.interface)
-    if isinstance(log, Windows) and log.is_forecast:
-        if labels is not None:
+    if isinstance(log, Windows) and (log.is_forecast or is_frame(rows)):
+        if log.is_forecast and labels is not None:
             raise InputInvalid("a forecast learns from the later rows of its log: leave out the labels")
         rows = convert_to_log(rows, log.time_column, log.channels[0])
     items = [*rows] if isinstance(rows, list | tuple) else [rows]

@@ -6,7 +6,7 @@ import threading
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, Unpack
 
 from edgetrain import limits
 from edgetrain.clients.device import http
@@ -23,16 +23,20 @@ from edgetrain.clients.device.threads import WatchedThreads
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.paths import from_home
 from edgetrain.errors import ApiUnavailable, DeviceBusy, UsageError
+from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.device.adding import ExampleFolder
 from edgetrain.sdk.device.answering import answer_or_fall_back, answer_rows
 from edgetrain.sdk.device.versions import Versions
 from edgetrain.sdk.models.predictions import Predictions
 from edgetrain.sdk.sites.device_policy import read_device_terms, terms_of_policy
+from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
 
 
+@word_for_python("device")
 class Device:
     """One task on an enrolled device: `edgetrain device run` in your program (docs/devices.md). Threads may share it.
 
@@ -77,6 +81,7 @@ class Device:
         self._lock, self._threads, self._is_closed = threading.RLock(), WatchedThreads(), False
         self._examples = ExampleFolder()
         data, terms = _choose_terms(task, train, policy, share_counts=share_counts)
+        self._trained_on = None if data is None else (data.resolve(), terms.rules.read)
         sharing = Sharing(terms) if share_counts else None
         start = partial(
             open_device, self._home, task, send="none", api=api, http=http.UrllibHttp(), say=self._say, sharing=sharing
@@ -99,12 +104,14 @@ class Device:
             running = self._versions.find_running()
         return None if running is None else running.version
 
-    def predict(self, rows: "RowsLike") -> Predictions:
-        """Answer whatever `edgetrain.predict` takes with the version that is rolled out. This needs no network.
+    def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
+        """Answer whatever `edgetrain.predict` takes, with its options, by the version that is rolled out. This needs no network.
 
         Raises:
             UsageError: No version has arrived yet, or the input is invalid.
         """
+        if options:
+            rows = attach_options(rows, options)
         with self._lock:
             self._check_open()
             device = self._versions.device
@@ -145,7 +152,7 @@ class Device:
         with self._lock:
             self._check_open()
             running = self._versions.find_running()
-        claimed = read_claimed_data(self._home / "training" / self._task)
+        claimed = self._trained_on or read_claimed_data(self._home / "training" / self._task)
         if claimed is None:
             raise UsageError(f'this device has no folder for examples of task {self._task}: expected train="FOLDER"')
         return self._examples.add(*claimed, None if running is None else running.predictor, rows, labels)

@@ -1,6 +1,7 @@
 """`edgetrain.Device`: versions, answers and examples in an owner's program, also next to the commands."""
 
 import io
+import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -27,6 +28,7 @@ from edgetrain.inputs import Sound, Windows
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.sdk.device import adding
 from edgetrain.tables import Columns, Number
+from edgetrain.tasks.builtin import objects
 from tests.helpers.fakes.devices import API
 from tests.helpers.fakes.predictors import spec_for, use_matrices
 from tests.helpers.fakes.programs import ToyProgram
@@ -152,6 +154,22 @@ def test_a_forecast_takes_a_log_without_labels(cloud, start, data):
     assert device.predict(meter).at == edgetrain.predict("device", meter).at
 
 
+def test_a_detector_finds_objects_takes_corrections_and_uploads_nothing(cloud, start, data):
+    files = objects.pretrained_files()
+    files[keys.DETECTOR_FILE] = json.dumps(json.loads(files[keys.DETECTOR_FILE]) | {"task": "pumps"}).encode()
+    cloud.rollouts.roll_out(cloud.versions.publish("pumps", 1, files, {"doubt_score": 1}), 100)
+    device, image = start(), objects.golden_image()
+    found = device.predict(image)
+    assert found.objects == edgetrain.predict("device", image).objects
+    best = found.objects[0][0]
+    _, labels, _ = device.add(image, [(found.labels[best.label], *best.row()[2:])])
+    assert np.loadtxt(labels)[0] == objects.GOLDEN.detections[0][0]
+    with pytest.raises(InputInvalid, match="unicorn"):
+        device.add(image, [("unicorn", 0, 0, 1, 1)])
+    device.update()
+    assert "POST /device/feedback" not in cloud.asked
+
+
 def test_boxes_keep_the_numbers_of_the_folders_classes(start, data):
     device = start()
     device.add(make_image(0), [])
@@ -198,6 +216,7 @@ def test_rows_follow_the_owners_layout_and_notation(cloud, start, data):
     (data / "train").mkdir()
     (data / "train/own.csv").write_text("zustand;age;note;heat\nlow;1;a;0,5\n")
     assert start().add(ROW, "high")[0].parent == data / "train"
+    assert start().predict({"heat": "-1,500", "age": 2}, decimal_mark="comma").classes == ("high",)
     assert sorted(read_examples(data, TABLE, settings).x.tolist()) == [[0.5, 1], [1.125, 2]]
 
 
