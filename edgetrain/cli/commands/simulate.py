@@ -138,10 +138,10 @@ def simulate(
         console.note(
             f"Next, to keep the model: `{context[FORMAT_COMMAND]({'save': _name_folder(result.run.model.task)})}`"
         )
+    elif any(kept.rglob(keys.MODEL_FILE)) or (kept / keys.ONNX_SPEC_FILE).exists():
+        console.note(f"Next: `edgetrain predict {shlex.quote(str(kept))} NEW_DATA`")
     else:
-        can_predict = any(kept.rglob(keys.MODEL_FILE)) or (kept / keys.ONNX_SPEC_FILE).exists()
-        command = "predict {} NEW_DATA" if can_predict else "evaluate {} --data NEW_DATA"
-        console.note(f"Next: `edgetrain {command.format(shlex.quote(str(kept)))}`")
+        console.note(f"Next: `edgetrain evaluate {shlex.quote(str(kept))} --data NEW_DATA`")
 
 
 def _name_folder(task: str) -> str:

@@ -6,8 +6,13 @@ import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
+import numpy as np
+import pandas as pd
 import pytest
+from typer.testing import CliRunner
 
+from edgetrain.cli.app import app
+from tests.helpers.advice import read_next
 from tests.helpers.cloud.shell import Shell
 
 pytestmark = pytest.mark.slow
@@ -56,3 +61,53 @@ def test_from_a_budget_that_refuses_a_run_to_none(user, shell):
     plain = ("federate", "--task", "digits", "--rounds", "1", "--clients-per-round", "2")
     user.elsewhere.run(*user.advice(*plain, code=2))
     shell.run(*plain)
+
+
+@pytest.fixture
+def run(shell, tmp_path, monkeypatch):
+    """Return a function that runs a command in this process, next to five meters' logs, and returns what it prints."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("EDGETRAIN_DATA_DIR", str(shell.data_dir))
+    Path("meters").mkdir()
+    for number in range(5):
+        kwh = np.sin(np.arange(200) / 4) + np.random.default_rng(number).normal(2, 0.1, 200)
+        log = {"time": pd.date_range("2024-03-01", periods=200, freq="h"), "kwh": kwh, "heat": 3 * kwh}
+        pd.DataFrame(log).to_csv(f"meters/m{number}.csv", index=False)
+
+    def run_command(line: str | list[str], more: str = "") -> str:
+        words = shlex.split(line) if isinstance(line, str) else line
+        done = CliRunner().invoke(app, [*words, *shlex.split(more)], catch_exceptions=False)
+        assert done.exit_code == 0, f"{words}: {done.output}"
+        return done.output
+
+    return run_command
+
+
+def test_each_next_step_from_an_import_to_an_updated_task(run):
+    imported = run("data import --task stepwise --csv meters --label-column kwh --model trees")
+    assert "version 1" in run(read_next(imported), "--rounds 1")
+    assert "version 2" in run(read_next(run("data hold-out --task stepwise")), "--rounds 1")
+    for file in Path("meters").iterdir():
+        pd.read_csv(file).assign(tariff=["day", "night"] * 100).to_csv(file, index=False)
+    imported = run(read_next(run("tasks update stepwise --csv meters")))
+    assert "version 3" in run(read_next(imported), "--rounds 1 --base-version 2")
+
+
+def test_what_verdicts_advise_for_a_network(run):
+    imported = run(read_next(run("tasks new tuned")))
+    tuned = run(read_next(imported), "--rounds 2 --learning-rate 0.01 --keep best --clients-per-round 2")
+    assert "the best on the validation examples" in tuned
+
+
+def test_what_verdicts_advise_for_a_private_model(run):
+    imported = run("data import --task bounded --csv meters --label-column kwh --bounds kwh=0:4 --bounds heat=0:12")
+    assert "version 1" in run(read_next(imported), "--rounds 1 --example-epsilon 3 --server-learning-rate 0.01")
+
+
+def test_what_verdicts_advise_for_versions(run):
+    run(read_next(run("data import --task hourly --csv meters --label-column kwh --ahead 1h --test-clients 0.2")))
+    run("federate --task hourly --base-version 1")
+    for place in ("", "--data meters"):
+        compared = run("evaluate hourly --version 1 --version 2", place)
+        assert re.findall(r"^hourly version (\d):", compared, re.MULTILINE) == ["1", "2"]
+    assert "version 2 is live" in run("models promote hourly --version 2")

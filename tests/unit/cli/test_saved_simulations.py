@@ -16,6 +16,8 @@ from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.predictions import predict_in_batches
 from edgetrain.sdk.simulation import joined_sums, kept_files
 from edgetrain.sdk.simulation.baselines import measuring, rows
+from tests.helpers.advice import read_next
+from tests.helpers.fakes.reading import MEAN, numbers_in
 
 COMMAND = ["simulate", "--task", "soil", "--csv", "soil.csv", "--client-column", "farm", "--model", "trees"]
 
@@ -64,6 +66,16 @@ def test_a_command_fits_on_a_screen_and_its_next_commands_work(edgetrain_):
     Path("soil.csv").rename("test.csv")
     measured = edgetrain_("evaluate", "soil-model", "--data", "test.csv").stderr
     assert ("Its accuracy" in measured, "Used for training" in measured) == (True, False)
+
+
+@pytest.mark.slow
+def test_a_trainers_next_command_measures_it(edgetrain_):
+    Path("mean.py").write_text(MEAN)
+    for client in ("north", "south"):
+        numbers_in(Path("data", client).absolute(), range(10))
+    first = edgetrain_(*shlex.split("simulate --task mean.py --data data --rounds 1 --cores 1 --save 'my model'"))
+    second = edgetrain_(*read_next(first.stderr, NEW_DATA="data/north"))
+    assert (second.code, "loss" in second.stdout) == (0, True), second.stderr
 
 
 @pytest.mark.slow

@@ -15,8 +15,10 @@ from edgetrain.datasets.options import DATA_OPTIONS
 from edgetrain.sdk.wording.boundary import MARK
 from edgetrain.sdk.wording.rewording import CODE, OPTION, reword
 from edgetrain.sdk.wording.vocabulary import CALLS, RENAMED, SHARED, choose_vocabulary
+from tests.helpers.advice import FOLLOWED, list_advice
 from tests.helpers.cli.parsing import ROOT_COMMAND, Line, complaints
 from tests.helpers.messages import Message, list_messages, read_messages
+from tests.helpers.project import ROOT
 
 FLAG = re.compile(r"(?<![\w\"-])(?<!var\()--[a-z][a-z-]*(?![\w{-])")
 #: Texts that begin like a command.
@@ -117,6 +119,14 @@ def test_each_suggested_option_exists():
 def test_wrong_advice_is_found(file, source):
     messages = [*read_messages(file, source)]
     assert complaints(line for one in messages for line in find_commands(one)) or find_unknown_options(messages)
+
+
+def test_each_next_step_and_each_remedy_of_a_verdict_has_a_test_that_follows_it():
+    followed = sorted(advice for pieces in FOLLOWED.values() for advice in pieces)
+    assert list_advice() == followed, "run the advice in a test, and name that in tests/helpers/advice.py"
+    for test in FOLLOWED:
+        file, name = test.split("::")
+        assert f"\ndef {name}(" in (ROOT / "tests" / file).read_text(), test
 
 
 # --- Python
