@@ -18,11 +18,12 @@ IN_CLOUD: Final = "integration/cli/test_advice.py::"
 FOLLOWED: Final = {
     f"{IN_CLOUD}test_each_next_step_from_an_import_to_an_updated_task": (
         "data.py: federate --task {}",
-        "hold_out.py: federate --task {} --evaluation-clients {}",
+        "evaluations.py: --base-version",
         "tasks.py: {}",
     ),
     f"{IN_CLOUD}test_what_verdicts_advise_for_a_network": (
         "tasks.py: data import --task {}",
+        "hold_out.py: federate --task {} --evaluation-clients {}",
         "verdicts.py: --keep best",
         "verdicts.py: --learning-rate",
         "verdicts.py: --{}",
@@ -38,7 +39,6 @@ FOLLOWED: Final = {
         "comparison.py: evaluate",
         "comparison.py: models promote {} --version {}",
         "datasets.py: --test-clients 0.2",
-        "evaluations.py: --base-version",
         "live_comparison.py: evaluate --data",
         "side_history.py: evaluate --data",
     ),

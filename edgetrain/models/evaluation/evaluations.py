@@ -8,6 +8,7 @@ from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
 from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import OWN_TEST_SET, Evaluation, EvaluationDocument
+from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.contracts.results import ModelResults, RunQuality, add_caveats
@@ -17,8 +18,7 @@ from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
 
 CHANGED: Final = (
-    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them (in a "
-    "deployment, with `--base-version`)."
+    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them"
 )
 
 
@@ -40,16 +40,19 @@ def describe_evaluation(
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
+    changed = f"{CHANGED} (in a deployment, with `--base-version`)."
+    if learner == Linear.name:  # it is solved anew, and takes no base version
+        changed = f"{CHANGED} together with the earlier ones."
     if published is not None and metric in published.metrics and metric in metrics:
         before = published.metrics[metric]
         whom = " for new clients" if published.is_from_folds else ""
         remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}{whom}.")
         low, high = published.intervals.get(metric, (before, before))
         if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
-            remarks, advice = [*remarks, CHANGED], None
-    if CHANGED not in remarks:
+            remarks, advice = [*remarks, changed], None
+    if changed not in remarks:
         remarks += verdict.remarks
-    if published is not None and published.is_private and (advice or CHANGED in remarks):
+    if published is not None and published.is_private and (advice or changed in remarks):
         remarks.append(SPENDS_MORE)
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
     return Evaluation(

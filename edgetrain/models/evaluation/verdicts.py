@@ -24,7 +24,9 @@ SPENDS_MORE: Final = (
     "so try changes in a simulation on public or made-up data first."
 )
 #: Noise grows with the rounds, so more of them seldom help.
-PRIVATE_REMEDY: Final = "more training examples, a larger epsilon, or for numbers `--bounds` that fit them better"
+PRIVATE_REMEDY: Final = (
+    "more training examples, a larger epsilon, or for numbers a new task with `--bounds` that fit them better"
+)
 
 
 def verdict_of(

@@ -59,9 +59,9 @@ def hold_out(
         raise UsageError(f"the share is {share}: expected a number above 0 and below 1")
     index = read_index(federation.data, task)
     if index.client_tests:
-        raise UsageError(
-            f"{len(index.client_tests)} clients of task {task!r} already have a test set: import the data again first"
-        )
+        remedy = "runs use them with --evaluation-clients. For another share, import the data again"
+        remedy += " first" if "held_out" in index.source else " with --test-share"
+        raise UsageError(f"{len(index.client_tests)} clients of task {task!r} already have a test set: {remedy}")
     parts, known, examples = [], update_history(federation, task).known, count_examples(index)
     for number, member in enumerate(index.clients):
         if progress is not None:

@@ -74,10 +74,10 @@ def run(shell, tmp_path, monkeypatch):
         log = {"time": pd.date_range("2024-03-01", periods=200, freq="h"), "kwh": kwh, "heat": 3 * kwh}
         pd.DataFrame(log).to_csv(f"meters/m{number}.csv", index=False)
 
-    def run_command(line: str | list[str], more: str = "") -> str:
+    def run_command(line: str | list[str], more: str = "", code: int = 0) -> str:
         words = shlex.split(line) if isinstance(line, str) else line
         done = CliRunner().invoke(app, [*words, *shlex.split(more)], catch_exceptions=False)
-        assert done.exit_code == 0, f"{words}: {done.output}"
+        assert done.exit_code == code, f"{words}: {done.output}"
         return done.output
 
     return run_command
@@ -86,16 +86,18 @@ def run(shell, tmp_path, monkeypatch):
 def test_each_next_step_from_an_import_to_an_updated_task(run):
     imported = run("data import --task stepwise --csv meters --label-column kwh --model trees")
     assert "version 1" in run(read_next(imported), "--rounds 1")
-    assert "version 2" in run(read_next(run("data hold-out --task stepwise")), "--rounds 1")
+    refused = run("data hold-out --task stepwise", code=2)
+    assert re.findall("--[a-z-]+", refused) == ["--evaluation-clients", "--test-share"]
+    assert "version 2" in run(read_next(imported), "--rounds 1 --base-version 1 --evaluation-clients 2")
     for file in Path("meters").iterdir():
         pd.read_csv(file).assign(tariff=["day", "night"] * 100).to_csv(file, index=False)
-    imported = run(read_next(run("tasks update stepwise --csv meters")))
-    assert "version 3" in run(read_next(imported), "--rounds 1 --base-version 2")
+    assert "Next:" in run(read_next(run("tasks update stepwise --csv meters")), "--test-share 0.3")
 
 
 def test_what_verdicts_advise_for_a_network(run):
-    imported = run(read_next(run("tasks new tuned")))
-    tuned = run(read_next(imported), "--rounds 2 --learning-rate 0.01 --keep best --clients-per-round 2")
+    run(read_next(run("tasks new tuned")))
+    held_out = run("data hold-out --task tuned")
+    tuned = run(read_next(held_out), "--rounds 2 --learning-rate 0.01 --keep best --clients-per-round 2")
     assert "the best on the validation examples" in tuned
 
 
@@ -106,7 +108,10 @@ def test_what_verdicts_advise_for_a_private_model(run):
 
 def test_what_verdicts_advise_for_versions(run):
     run(read_next(run("data import --task hourly --csv meters --label-column kwh --ahead 1h --test-clients 0.2")))
-    run("federate --task hourly --base-version 1")
+    run("federate --task hourly")
+    other = pd.read_csv("meters/m0.csv").assign(kwh=np.random.default_rng(0).uniform(1, 3, 200))
+    other.to_csv("other.csv", index=False)
+    assert "train on them together with the earlier ones" in run("evaluate hourly --data other.csv")
     for place in ("", "--data meters"):
         compared = run("evaluate hourly --version 1 --version 2", place)
         assert re.findall(r"^hourly version (\d):", compared, re.MULTILINE) == ["1", "2"]
