@@ -33,10 +33,14 @@ def describe_evaluation(
     tested_by: TestedBy,
     deviation: float | None = None,
     notes: Sequence[str] = (),
+    learner: str | None = None,
 ) -> Evaluation:
-    """Return the results of a version with their verdict, which recalls the metrics with which it was `published`."""
+    """Return the results of a version with their verdict, which recalls the metrics with which it was `published`.
+
+    `learner` names the one that has trained it, because the published spec of a solved network has none.
+    """
     quality = None if quality is None else name_lacking_classes(quality, spec.labels)
-    learner = None if spec.learner is None else spec.learner.name
+    learner = learner if spec.learner is None else spec.learner.name
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation, learner=learner)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice

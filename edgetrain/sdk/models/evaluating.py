@@ -168,8 +168,9 @@ def evaluate_folder(
     overlap = trained.describe_overlap(manifest, parts) if trained and manifest and parts else None
     quality = add_caveats(quality, overlap or ()).model_copy(update={"tested_by": "files"})
     notes = [note for note in notes if not note.startswith(TRAINED_ON)]  # nothing trains here
+    learner = None if manifest is None else manifest.lineage.get("learner")
     found = describe_evaluation(
-        spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes
+        spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes, learner=learner
     )
     if overlap is None:
         verdict = found.verdict.model_copy(update={"summary": f"{found.verdict.summary} {UNCHECKED}"})

@@ -15,6 +15,7 @@ import edgetrain
 from benchmarks.accuracy.devices import EDGETRAIN, Camera
 from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
+from tests.helpers.advice import read_next
 from tests.helpers.project import ROOT
 
 pytestmark = pytest.mark.slow
@@ -43,12 +44,15 @@ def test_four_commands_and_two_on_each_device_lead_to_answers(api, tmp_path, mon
     new, enrol, federate, rollout = ([names.get(word, word) for word in words] for words in of_operator)
     for_devices, for_site = re.findall(r"`edgetrain (.+?)`", run(new).stderr.partition("Next:")[2])
     assert shlex.split(for_devices.replace(" N ", " 2 ")) == enrol
-    *_, names["URL"], _, names["CODE"] = run(enrol).stdout.split()
+    enrolled = run(enrol)
+    assert read_next(enrolled.stderr) == federate[: federate.index("--promote")]
+    *_, names["URL"], _, names["CODE"] = enrolled.stdout.split()
     with ExitStack() as stack:
         devices = []
         for place in ("north", "south"):
             first, second = ([names.get(word, word.replace("north", place)) for word in words] for words in of_device)
-            run(first)
+            advised = read_next(run(first).stderr, TASK="sampled")
+            assert advised == ["DIR" if word.startswith("examples/") else word for word in second]
             devices.append(
                 stack.enter_context(subprocess.Popen([*EDGETRAIN, *second, "--every", "1"], stdout=subprocess.PIPE))
             )
