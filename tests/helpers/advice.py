@@ -46,6 +46,7 @@ FOLLOWED: Final = {
         "tasks.py: devices enrol {} --count N --task {}",
         "tasks.py: sites invite NAME --task {} --server",
         "devices.py: federate --task {} --devices {}",
+        "following.py: models rollout {} {}",
         "device.py: device run --task TASK --train DIR --input DIR{}",
     ),
     "integration/api/test_exported_models.py::test_a_trainers_versions_are_served_once_their_export_is_attached": (

@@ -60,7 +60,8 @@ def test_four_commands_and_two_on_each_device_lead_to_answers(api, tmp_path, mon
         for device in operator.devices.list().devices:
             if device.name.startswith("sampled"):
                 stack.callback(operator.devices.revoke, device.name)
-        run([*federate[:-1], "4", "--run-id", "sampled"])
+        trained = run([*federate[:-1], "4", "--run-id", "sampled"])
+        assert read_next(trained.stderr) == rollout
         run(rollout)
         for device in devices:
             assert [json.loads(device.stdout.readline())["label"] for _ in range(2)] == ["ok", "worn"]
