@@ -369,6 +369,7 @@ IDLE_REPORT_SECONDS: Final = 3_600  # between a sleeping device's reports withou
 AWAKE_SECONDS: Final = 86_400  # after a run or a change of a roll-out
 LIVE_SECONDS: Final = 120  # a run counts as in progress for this long after its last round's deadline
 CHECK_IN_KEPT_SECONDS: Final = 300  # how often a device's availability is stored
+MAX_AWAITED_CLIENTS: Final = 1_000  # up to this many clients, a round ends as soon as all have answered or declined
 CHECK_IN_DAYS: Final = 30  # the row of a client that has never taken part expires this long after its last request
 REFUSED_IN_ROW: Final = 3  # a client is suspended after this many
 NEW_BROWSERS: Final = 5  # per person and day

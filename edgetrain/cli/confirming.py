@@ -1,4 +1,4 @@
-"""Ask before a version replaces a better one, or one with another interface."""
+"""Ask before a version replaces a better one, or one with another interface, and before a policy shares more."""
 
 import sys
 from typing import TYPE_CHECKING, Annotated
@@ -38,6 +38,11 @@ def confirm_change(change: "InterfaceChange", *, yes: bool) -> bool | None:
     if yes or not _has_terminal():
         return yes or None
     return typer.confirm(f"Replace version {change.other_version} if the result is good enough?", err=True)
+
+
+def confirm_share(share: str) -> bool:
+    """Ask an owner whether the policy may share this. Without a terminal, the answer is no."""
+    return _has_terminal() and typer.confirm(f'Add "{share}" to the shares of your policy?', err=True)
 
 
 def _has_terminal() -> bool:

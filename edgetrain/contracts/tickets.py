@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
+from edgetrain.contracts.declines import Decline
 from edgetrain.contracts.measuring import Measuring
 from edgetrain.contracts.rounds import ClientKind, Receipt, Refusal
 from edgetrain.contracts.sites.answers import Tally
@@ -60,6 +61,8 @@ class CheckIn(Contract):
     private_rounds: dict[Identifier, RoundsTaken] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
     #: By the id of the run, for the latest runs whose clients keep state.
     last_updates: dict[Identifier, CountedUpdate] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
+    #: By the id of the run, for the open rounds that a device takes no part in.
+    declines: dict[Identifier, Decline] = Field(default_factory=dict, exclude_if=lambda runs: not runs)
 
     @property
     def has_history(self) -> bool:

@@ -43,6 +43,7 @@ ROUTES = {
     "AddDeviceReport": ("POST /device/reports", 200, 400),
     "AddDeviceFeedback": ("POST /device/feedback", 200, 400),
     "GetSiteWork": ("GET /device/site/work", 200, 400),
+    "GetSiteProgram": ("GET /device/site/program", 200, 400),
     "AddSiteAnswer": ("POST /device/site/answers", 200, 400),
     "DeclareSite": ("POST /device/site/declaration", 100, 200),
     "RemoveSite": ("POST /device/site/leave", 100, 200),
@@ -75,12 +76,13 @@ PUBLIC = {"GetOpenapi", "EnrolDevice"}
 #: Suffix of a route that calls the same function as the route for people.
 BY_DEVICE = "ByDevice"
 DEVICES = {"GetDeviceModel", "AddDeviceReport", "AddDeviceFeedback", *(route for route in ROUTES if BY_DEVICE in route)}
-DEVICES |= {"AddEvaluation", "GetSiteWork", "AddSiteAnswer", "DeclareSite", "RemoveSite"}
+DEVICES |= {"AddEvaluation", "GetSiteWork", "GetSiteProgram", "AddSiteAnswer", "DeclareSite", "RemoveSite"}
 AUTHORISER = "AuthoriseDevice"
 #: Route -> its function.
 SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
     **dict.fromkeys(("ListServedTasks", "GetServedTask"), "GetLabels"),
     "AddEvaluation": "AddUpdate",
+    "GetSiteProgram": "GetSiteWork",
     "GetVersionMonitoring": "GetMonitoring",
     "GetPlanOptions": "PlanRun",
     "GetPromotion": "StartPromotion",
@@ -222,7 +224,7 @@ GRANTS = {
             for rows in ("CHECK-INS#*", "TICKETS#*")
         ),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} PERSON#*" for action in ("PutItem", "Query")),
-        *rows("Query", "TICKETS#*"),
+        *rows("Query", "TICKETS#*", "CHECK-INS#*"),
         *rows("PutItem Query", "POLLERS"),
         *rows("Query", "APPOINTMENTS"),
     },
@@ -253,8 +255,7 @@ GRANTS = {
         "dynamodb:PutItem ${LedgerTable.Arn} SPENT#*",
     },
     "GetSiteWork": {
-        "s3:GetObject ${ModelsBucket.Arn}/strategies/*",
-        "s3:GetObject ${ModelsBucket.Arn}/programs/*",
+        *reads("Models", "programs/*", "strategies/*"),
         f"s3:GetObject ${{RunsBucket.Arn}}/{MODELS_OF_RUNS}",
         *ANSWERS,
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} SITE-WORK#*" for action in ("GetItem", "PutItem", "Query")),

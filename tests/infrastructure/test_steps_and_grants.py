@@ -45,7 +45,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.drift import Reference
 from edgetrain.deployment.constructs.rounds import CLIENT_ROLES, STATES
-from edgetrain.errors import ModelNotFound
+from edgetrain.errors import ModelNotFound, QuorumNotReached
 from edgetrain.federated.protocol.features import CODE, METRICS
 from edgetrain.federated.sums.tallies import pack_tally
 from edgetrain.models.runtime.metrics.tallies import tally_size
@@ -345,6 +345,10 @@ def play(watched: Watched) -> None:
     measure_a_version(watched)
     begin_in_private(watched)
     twice(watched, "FailRun", watched.fail)
+    watched.start("declined", clients_per_round=1, cohort={"device": 1})
+    select_clients(watched.stores, RoundRequest(run_id="declined", round=1))
+    with watched.calls.of("SealRound"), pytest.raises(QuorumNotReached):  # it looks for the devices' causes
+        seal_round(watched.stores, SealRoundRequest(run_id="declined", round=1))
 
 
 def promote(watched: Watched) -> None:

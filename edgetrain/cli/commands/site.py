@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.confirming import confirm_share
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import Cores
@@ -181,12 +182,22 @@ def approve(
     task: Annotated[
         str | None, typer.Option("--task", help="Its task, if the policy has several.", show_default=False)
     ] = None,
+    share: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--share",
+            metavar="NAME",
+            help="Also add this to the task's `shares` in the policy, such as `sums`. Repeat it for several.",
+            show_default="asked in a terminal, if the task needs any",
+        ),
+    ] = None,
     policy: Policy = POLICY,
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
     """Allow a program that the policy does not name. A program can put data into its update, so approve only one that you trust."""
-    console.result(f"Program {_site(policy, data_dir, site_stack).approve(program, task=task)} is approved.")
+    approved = _site(policy, data_dir, site_stack).approve(program, task=task, share=share or (), confirm=confirm_share)
+    console.result(f"Program {approved} is approved.")
 
 
 @group.command()

@@ -3,7 +3,7 @@
 import base64
 import json
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from functools import partial
@@ -34,10 +34,12 @@ from edgetrain.contracts import (
     SiteDeclaration,
     SiteTicket,
     Tally,
+    TaskSpec,
     Ticket,
     UpdateOffer,
     UpdateReply,
 )
+from edgetrain.contracts.declines import OfferedTicket
 from edgetrain.contracts.tickets import TicketId
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
 from edgetrain.federated.fleet.purposes import Purpose
@@ -194,14 +196,20 @@ class DeviceApi:
         shares_metrics: bool = False,
         every: float | None = None,
         data_changed_at: float | None = None,
+        declined: Mapping[OfferedTicket, str] | None = None,
     ) -> NextTask:
-        """Ask for work. `codes` are the SHA-256 of the Python files that may run here. Raises as `model` does."""
+        """Ask for work. `codes` are the SHA-256 of the Python files that may run here. Raises as `model` does.
+
+        `declined` has the cause of each refused ticket. It is a header, which earlier deployments ignore.
+        """
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
         features = {*FEATURES, *(CODE + code for code in codes), *([METRICS] if shares_metrics else [])}
         query = urlencode({"task": task, **values, "features": ",".join(sorted(features))})
         headers = _describe_interval(every)
         if data_changed_at is not None:
             headers["X-Data-Changed"] = f"{data_changed_at:.3f}"
+        if declined:
+            headers["X-Declined"] = ",".join(f"{one.ticket} {one.deadline} {cause}" for one, cause in declined.items())
         reply = _require_success(self._call("GET", f"/device/tasks/next?{query}", None, headers))
         if reply.status != 204:
             return NextTask(self._read(Ticket, reply))
@@ -243,6 +251,12 @@ class DeviceApi:
             named, field = self._read(_NamedWork, reply), ".".join(map(str, error.errors()[0]["loc"]))
             message = f"this version of Edgetrain does not understand the ticket's {field}: upgrade the site"
             raise WorkUnknown(message, named.run_id, named.ticket) from error
+
+    def describe_program(self, task: str, program: str) -> TaskSpec | None:
+        """Return the description of a task's current program, if it has this hash. Raises as `model` does."""
+        query = urlencode({"task": task, "program": program})
+        reply = _require_success(self._call("GET", f"/device/site/program?{query}", None, {}))
+        return None if reply.status == 204 else self._read(TaskSpec, reply)
 
     def site_answer(self, answer: SiteAnswer, update: bytes | ByteSource = b"") -> None:
         """End the site's work, with the update that the answer offers. The call can be repeated. Raises as `model` does."""

@@ -12,6 +12,7 @@ from edgetrain.clients.device.data import DataFolder
 from edgetrain.clients.device.machine import Machine
 from edgetrain.clients.device.running import Pauses
 from edgetrain.clients.device.training import Contribution, Trainer
+from edgetrain.contracts.declines import MAX_DECLINED_TICKETS, OfferedTicket
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from edgetrain.federated.protocol.assignment import HIDDEN_EXAMPLES
 
@@ -53,8 +54,8 @@ class Participant:
         self._machine, self._only_when, self._clock = machine, only_when, clock
         self._tell, self._say, self._pauses, self._sleep = tell, say, pauses, sleep
         self._every, self._said = every, ""
-        #: A ticket whose work failed, and would fail again.
-        self._given_up = ""
+        #: The last tickets whose work was refused or has failed, and would again, with their causes.
+        self._declined: dict[OfferedTicket, str] = {}
         self._is_spent = False
         #: The rounds so far, and the time until which the ticket for the last run's evaluation may come.
         self._rounds, self._awaited = 0, -math.inf
@@ -102,6 +103,7 @@ class Participant:
             shares_metrics=terms.shares_metrics,
             every=self._every,
             data_changed_at=self._data.changed_at if is_open else None,
+            declined=self._declined,
         )
         if answer.ticket is None:
             self._say_once(
@@ -110,7 +112,8 @@ class Participant:
                 )
             )
             return self._pauses.follow_request(answer.seconds)
-        if answer.ticket.ticket == self._given_up:
+        offered = OfferedTicket(answer.ticket.ticket, answer.ticket.deadline)
+        if offered in self._declined:
             return self._pauses.follow_request(answer.ticket.heartbeat_seconds)
         began, self._awaited = self._clock(), -math.inf
         if not trains and not answer.ticket.is_evaluation:
@@ -121,7 +124,9 @@ class Participant:
         if done.awaits_evaluation and done.state == "counted":
             self._awaited = began + answer.ticket.seconds + EVALUATION_SECONDS
         if done.state == "refused":
-            self._given_up = answer.ticket.ticket
+            self._declined[offered] = done.cause
+            if len(self._declined) > MAX_DECLINED_TICKETS:
+                del self._declined[next(iter(self._declined))]
         self._tell(done)
         for note in done.notes:
             self._say(note)

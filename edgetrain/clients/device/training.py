@@ -46,6 +46,7 @@ from edgetrain.contracts import (
     Ticket,
     UpdateOffer,
 )
+from edgetrain.contracts.declines import DECLINE_CAUSES, OTHER_CAUSE
 from edgetrain.errors import (
     ApiRefused,
     ApiUnavailable,
@@ -99,6 +100,8 @@ class Contribution:
     #: Whether the work was to measure a run's last model, and whether such work follows.
     is_evaluation: bool = False
     awaits_evaluation: bool = False
+    #: What the operator is told of a refusal.
+    cause: str = OTHER_CAUSE
 
 
 class Trainer:
@@ -196,6 +199,8 @@ class Trainer:
             done.state, done.reason = "refused", str(error)
         except WorkRefused as refusal:
             done.state, done.reason = "refused", self.terms.explain_refusal(refusal)
+            if refusal.code in DECLINE_CAUSES:
+                done.cause = refusal.code
             if self._ledger is not None:
                 with usable(self._home):
                     self._ledger.refuse(self.terms.policy, about, done.reason, None)

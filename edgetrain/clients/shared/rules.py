@@ -77,9 +77,15 @@ def check_code(rules: TaskPolicy, terms: RoundTerms) -> None:
             f"strategies does not have {client_side.code}: get the file with this SHA-256 from the operator, and read it before you add it",
             code="strategy",
         )
-    if terms.trainer is not None and terms.trainer not in rules.trainers:
+    if terms.trainer is not None:
+        check_trainer(rules, terms.trainer)
+
+
+def check_trainer(rules: TaskPolicy, code: str) -> None:
+    """Check that the policy names the hash of a task's own trainer."""
+    if code not in rules.trainers:
         raise WorkRefused(
-            f"trainers does not have {terms.trainer}: get the code from the operator, read it, and add what `edgetrain tasks hash` prints",
+            f"trainers does not have {code}: get the code from the operator, read it, and add what `edgetrain tasks hash` prints",
             code="trainer",
         )
 

@@ -86,6 +86,9 @@ class Courier:
             return Asked(key=peers.public_key(self._store))
         if request.step == "renew":
             return Asked(key=peers.renew_key(self._store, policy))
+        if request.step == "program":
+            task, program = request.program or ("", "")
+            return Asked(spec=self._call(policy, lambda api: api.describe_program(task, program)))
         if request.step == "send":
             self.send(policy, request.attempt or "")
         elif request.step == "fail":

@@ -46,6 +46,14 @@ def budget_words(epsilon: float | None, specs: Iterable[TaskSpec | None], *, cou
     )
 
 
+def describe_uncovered(policy: SitePolicy, shares: Iterable[str]) -> str | None:
+    """Say which of these shares leave outside the policy's privacy budget; None if none do, or if it has no budget."""
+    uncovered = [share for share in shares if share != "sums" and (share != "noisy_metrics" or policy.max_epsilon)]
+    if uncovered and (policy.max_epsilon or policy.max_example_epsilon):
+        return f"The privacy budget does not cover what shares allows: {', '.join(uncovered)}"
+    return None
+
+
 def round_size(examples: float) -> int:
     """Return the next of ten round numbers in each power of ten, for `declared_examples`: 100, 120, 150, 200, ..."""
     unit = 10 ** max(len(str(math.ceil(examples))) - 2, 0)

@@ -16,6 +16,7 @@ from edgetrain.contracts.privacy.peers import PeerSeeds
 from edgetrain.contracts.sites.answers import SiteResult, SiteWork
 from edgetrain.contracts.sites.at_operator import SiteTerms
 from edgetrain.contracts.sites.policy import SitePolicy
+from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.terms import RoundTerms
 from edgetrain.contracts.tickets import StoredFile, TicketId
 from edgetrain.contracts.tunable import OwnFigures
@@ -198,12 +199,13 @@ class AuditRecord(Contract):
 class SiteStep(Contract):
     """The request of a site's functions. Its state machine has the policy, so that no message can change it."""
 
-    step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew"]
+    step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew", "program"]
     policy: SitePolicy
     run_id: Identifier | None = None
     attempt: Identifier | None = None
     code: str | None = None
     wake: str | None = None
+    program: tuple[Identifier, Sha256] | None = optional("For the step `program`: its task and its hash.")
 
 
 class Asked(Contract):
@@ -213,3 +215,4 @@ class Asked(Contract):
     compares: bool = False
     seconds: int | None = optional()
     key: str | None = optional("The reply of the steps `key` and `renew`: the site's public key for its peers.")
+    spec: TaskSpec | None = optional("The reply of the step `program`, if the operator has that program.")

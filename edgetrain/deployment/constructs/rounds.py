@@ -88,10 +88,7 @@ SIGNALS_EVALUATIONS: Final = (
 )
 READS_POLLERS: Final = Rows(actions=("Query",), partitions=(row_keys.DYNAMO_POLLERS,))
 READS_SITE_WORK: Final = Rows(actions=("BatchGetItem",), partitions=(SITE_WORK,))
-CLOSES_TICKETS: Final = (
-    Rows(actions=("Query",), partitions=(TICKETS,)),
-    Rows(actions=("GetItem", "UpdateItem"), partitions=(OPEN_ROUNDS,)),
-)
+CLOSES_ROUNDS: Final = Rows(actions=("GetItem", "UpdateItem"), partitions=(OPEN_ROUNDS,))
 
 
 #: What EvaluateModel stores for PublishModel.
@@ -175,7 +172,8 @@ STATES: Final[dict[str, StateSpec]] = {
             state_table=(
                 Rows(actions=("PutItem",), partitions=(SEALS, CLIENT_ROWS)),
                 Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
-                *CLOSES_TICKETS,
+                Rows(actions=("Query",), partitions=(TICKETS, CHECK_INS)),
+                CLOSES_ROUNDS,
                 READS_SITE_WORK,
             ),
         ),
@@ -218,7 +216,14 @@ STATES: Final[dict[str, StateSpec]] = {
                 reads=(RUN, GLOBALS, SEALED, TALLIES, CLOSED, COUNTED, EVALUATED, REPORTED, *EVALUATION_RESULTS),
                 writes=(EVALUATED, REPORTED, *EVALUATION_RESULTS),
             ),
-            state_table=(RUN_ROWS, READS_SITE_WORK, READS_POLLERS, *CLOSES_TICKETS, *SIGNALS_EVALUATIONS),
+            state_table=(
+                RUN_ROWS,
+                READS_SITE_WORK,
+                READS_POLLERS,
+                Rows(actions=("Query",), partitions=(TICKETS,)),
+                CLOSES_ROUNDS,
+                *SIGNALS_EVALUATIONS,
+            ),
         ),
         memory_mb=ONE_VCPU_MB,
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,

@@ -22,6 +22,11 @@ def check_stages(
     outputs.require(flat, ["WatchFleetFunction"], "the function that advances stages is", connection)
     if not plan.needs_counts:
         return
+    if devices.rollout(task) is None:  # without a version, no device can have counted anything
+        note(
+            "A stage passes only with counts, which devices with --share-counts send once they answer. --without-counts needs none."
+        )
+        return
     sources = devices.monitoring.list_sources()
     if {row.source for row in sources if row.task == task}.isdisjoint(list_enrolled_ids(devices)):
         note(

@@ -5,19 +5,18 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.clients.shared.data import check_own_settings, open_owner_folder, read_by_trainer, read_examples
-from edgetrain.clients.shared.rules import check_own_order, check_sizes, check_sums_allowed
+from edgetrain.clients.shared.needs import list_needs, trains_layer
 from edgetrain.clients.site.describing import columns_of
 from edgetrain.clients.site.places import OpenData, as_placed
-from edgetrain.clients.site.plain_words import exact_count_words, policy_words, round_size
+from edgetrain.clients.site.plain_words import describe_uncovered, exact_count_words, policy_words, round_size
 from edgetrain.common.cores import cores_of_function, usable_cores
 from edgetrain.common.text.folders import files_below
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
-from edgetrain.contracts.trainers import contents_of
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.datasets.one_client import ClientExamples, make_reader_task
-from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
-from edgetrain.federated.privacy.example_settings import find_shared_data, find_task_obstacle
-from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, find_noisy_metric, get_metrics_noise
+from edgetrain.errors import DataFileInvalid, SiteInvalid
+from edgetrain.federated.privacy.example_settings import find_task_obstacle
+from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, get_metrics_noise
 from edgetrain.models.runtime.trainers.code import Code
 from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.sites.documents import CheckedTask
@@ -188,11 +187,6 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
     return (columns, notes) if is_shared else (None, [])
 
 
-def _trains_layer(policy: SitePolicy, spec: TaskSpec) -> bool:
-    """Return whether the site trains a `Linear` task's layer by DP-SGD, and sends no sums."""
-    return spec.is_solved and policy.max_example_epsilon is not None
-
-
 def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_order: bool) -> Iterator[str]:
     rules = policy.tasks[task]
     masked = (
@@ -205,7 +199,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     noise = [f"by DP-SGD within epsilon {policy.max_example_epsilon:g}"] if policy.max_example_epsilon else []
     noise += [f"with noise within epsilon {policy.max_epsilon:g}"] if policy.max_epsilon else []
     scales = spec is not None and spec.has_dp_sgd and policy.max_example_epsilon is not None
-    if spec is not None and _trains_layer(policy, spec):
+    if spec is not None and trains_layer(policy, spec):
         spec = spec.model_copy(update={"learner": None})
     size = "" if spec is None else f" of {spec.exchanged(spec.client).parameters:,} numbers"
     if spec is None or spec.learner is None:
@@ -245,36 +239,18 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
 def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[str]:
     if spec is not None and spec.trainer is not None and spec.trainer.tunable:
         yield describe_tunable(spec.trainer.tunable)
-    if spec is not None and spec.trainer is not None and spec.trainer.code not in rules.trainers:
-        yield f"All work will be refused until trainers has {spec.trainer.code}, the hash of the task's code {spec.trainer.file}"
-    try:
-        if spec is not None:
-            check_own_order(rules, spec)
-            check_sizes(policy, [spec.model_bytes, *(file.size for file in contents_of(spec.trainer).values())])
-    except WorkRefused as refusal:
-        yield f"All work will be refused: {refusal}"
-    try:
-        if spec is not None and spec.learner is not None and not _trains_layer(policy, spec):
-            check_sums_allowed(policy, rules, spec.learner.name)
-    except WorkRefused as refusal:
-        yield f"All training will be refused: {refusal}"
+    if spec is not None:
+        yield from (need.sentence for need in list_needs(policy, rules, spec))
     yield from peer_warnings(policy, rules)
     if (policy.peers or rules.mask_keeper) and not (policy.max_epsilon or policy.max_example_epsilon):
         yield ONLY_HERE
     if rules.mask_keeper is None and not policy.peers and rules.min_sites > 1:
         yield "Without mask_keeper the operator can read this site's update, whatever min_sites says"
-    uncovered = [
-        share for share in rules.shares if share != "sums" and (share != "noisy_metrics" or policy.max_epsilon)
-    ]
-    if uncovered and (policy.max_epsilon or policy.max_example_epsilon):
-        yield f"The privacy budget does not cover what shares allows: {', '.join(uncovered)}"
-    if spec is not None and "noisy_metrics" in rules.shares and find_noisy_metric(spec) is None:
-        yield "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
-    if spec is None or policy.max_example_epsilon is None:
+    if (uncovered := describe_uncovered(policy, rules.shares)) is not None:
+        yield uncovered
+    if spec is None or spec.trainer is None or policy.max_example_epsilon is None:
         return
-    if (lack := find_task_obstacle(spec) or find_shared_data(spec, by_owners=True)) is not None:
-        yield f"All training will be refused: {lack}"
-    elif spec.trainer is not None:
+    if find_task_obstacle(spec) is None:
         yield (
             f"The privacy budget trusts {spec.trainer.file}: read whether its train clips each example's gradient, and adds the noise "
             "that it declares"

@@ -32,7 +32,7 @@ class Home(Protocol):
         ...
 
     def tell_courier(self, request: SiteStep) -> Asked:
-        """Let the courier join, leave, or use the site's key for its peers."""
+        """Let the courier join, leave, ask about a program, or use the site's key for its peers."""
         ...
 
     def data(self) -> AbstractContextManager[OpenData]:

@@ -13,6 +13,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.sdk.sites.need_words import describe_budget_needs
 from edgetrain.sdk.tasks.task_files import build_without_import
 from edgetrain.server.state.fleet.enrolling import Invitations, check_invitation, task_for_sites
 from edgetrain.server.state.fleet.sites import SiteStore
@@ -62,6 +63,10 @@ def invite(
             else "`edgetrain tasks new` writes it from public bounds"
         )
         session.reporter.note(f"Task {task} has no program yet. {how}; its owner approves the program later.")
+    for task, found in invited.items():
+        if found.spec is not None and epsilon is not None:
+            for sentence in describe_budget_needs(task, found.spec):
+                session.reporter.note(sentence)
     connection = session.connection
     publisher, devices = connect_publisher(connection)
     keeper = find_keeper(connection)

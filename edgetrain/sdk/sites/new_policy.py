@@ -12,6 +12,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from edgetrain.clients.device.identity import check_api_url
 from edgetrain.clients.shared.data import read_examples
+from edgetrain.clients.shared.needs import list_needs
 from edgetrain.clients.site.plain_words import SUMS, budget_words, exact_count_words, keeper_words
 from edgetrain.clients.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
 from edgetrain.common.entrances import is_command_running
@@ -77,8 +78,10 @@ def write_first_policy(
     say(f"{budget_words(budget, specs)}.")
     if not budget and any(spec and spec.learner for spec in specs):
         say(f"{SUMS}.")
-    if budget and any(spec and spec.is_standalone for spec in specs):
-        say("The budget cannot cover the sums of trees, so the site will refuse to train that task.")
+    for task, invited in invitation.tasks.items():
+        if invited.spec is not None:
+            for need in list_needs(policy, policy.tasks[task], invited.spec):
+                say(f"Task {task}: {need.sentence}.")
     say(f"{keeper_words(invitation.mask_keeper, invitation)}.")
 
 

@@ -8,7 +8,9 @@ from typing import Literal
 from edgetrain import keys
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
+from edgetrain.clients.shared.needs import Need, list_needs, list_run_needs
 from edgetrain.clients.site import membership
+from edgetrain.clients.site.plain_words import SUMS, describe_uncovered
 from edgetrain.clients.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
 from edgetrain.common.cores import check_cores
 from edgetrain.common.reporter import Reporter, choose_reporter
@@ -31,7 +33,7 @@ from edgetrain.sdk.sites.homes import Home, Server
 from edgetrain.sdk.sites.in_account import InAccount
 from edgetrain.sdk.sites.log import newest_programs, read_log
 from edgetrain.sdk.sites.new_policy import write_first_policy
-from edgetrain.sdk.sites.pinning import set_peer
+from edgetrain.sdk.sites.pinning import add_shares, set_peer
 from edgetrain.sdk.wording.boundary import word_for_python
 
 
@@ -41,7 +43,7 @@ class Site:
 
     Attributes:
         file: The policy's file.
-        policy: Its settings when the site was opened, or when a peer was last pinned or unpinned.
+        policy: Its settings when the site was opened, or when a method last changed its peers or shares.
     """
 
     def __init__(self, file: Path, data_dir: Path, stack: str | None, reporter: Reporter) -> None:
@@ -176,13 +178,22 @@ class Site:
         self._record("resumed")
         self._home.store.delete(list(self._home.store.versions(layout.PAUSED)))
 
-    def approve(self, program: str | None = None, *, task: str | None = None) -> str:
-        """Allow a program, without a deployment, and return its hash.
+    def approve(
+        self,
+        program: str | None = None,
+        *,
+        task: str | None = None,
+        share: str | Sequence[str] = (),
+        confirm: Callable[[str], bool] | None = None,
+    ) -> str:
+        """Allow a program, without a deployment, and return its hash. Notes say what else its task needs of the policy.
 
         Args:
             program: Its hash, from the operator. Default: the program that the site was offered last, if `check` or `log`
                 has shown it last; or, if they have shown none, if no other one waits for an approval.
             task: Its task, if the policy has several.
+            share: What to add to the task's `shares` in the policy's file, such as `sums`.
+            confirm: It gets each further share that the task needs, and returns whether to add it. By default none is added.
 
         Raises:
             SiteInvalid: No program was offered, you may mean another one, or an argument is invalid.
@@ -205,6 +216,15 @@ class Site:
             if spec is not None and spec.trainer is not None and spec.trainer.tunable:
                 self._note(f"{describe_tunable(spec.trainer.tunable)}.")
         program = parse_program_hash(program)
+        self._add_shares(chosen, [share] if isinstance(share, str) else share)
+        for need in self._find_needs(chosen, program):
+            self._note(f"{need.sentence}.")
+            if need.share is None:
+                continue
+            if confirm is not None and confirm(need.share):
+                self._add_shares(chosen, [need.share])
+            else:
+                self._note(f"The policy is unchanged. To agree, approve again with `--share {need.share}`.")
         self._record("approved", f"program {program} for task {chosen}")
         self._home.store.put(layout.approval(chosen, program), b"")
         return program
@@ -309,6 +329,46 @@ class Site:
         if self.policy.account is None:
             return Server(self.policy, self._beside)
         return InAccount(self.policy, self._data_dir, self._stack)
+
+    def _find_needs(self, task: str, program: str) -> list[Need]:
+        """Return what the policy lacks for a program: by its description, or else by the terms of the run that has offered it."""
+        rules = self.policy.tasks[task]
+        programs, specs = self._programs()
+        spec = specs[task] if programs.get(task) == program else None
+        described = spec or self._fetch_spec(task, program)
+        if isinstance(described, TaskSpec):
+            return list_needs(self.policy, rules, described)
+        work, _ = newest_programs(self._home.store).get(task, (None, None))
+        if work is not None and work.program == program and work.work == "train" and work.training is not None:
+            return list_run_needs(self.policy, rules, work.training)
+        unknown = f"What the program needs of the policy is unknown here ({described})"
+        return [Need(f"{unknown}: `edgetrain sites program` shows it to the operator")]
+
+    def _fetch_spec(self, task: str, program: str) -> TaskSpec | str:
+        """Return the operator's description of a program, or why there is none."""
+        if not membership.has_joined(self._home.store):
+            return "only a site that has joined can ask for it"
+        try:
+            asked = self._home.tell_courier(SiteStep(step="program", policy=self.policy, program=(task, program)))
+        except (ApiUnavailable, ApiRefused, DeviceRefused, TransientError, SiteInvalid) as error:
+            return str(error)
+        return asked.spec or f"it is not the operator's current program of task {task}"
+
+    def _add_shares(self, task: str, shares: Sequence[str]) -> None:
+        added = [share for share in dict.fromkeys(shares) if share not in self.policy.tasks[task].shares]
+        if not added:
+            return
+        add_shares(self.file, task, added)
+        self.policy = read_policy(self.file)
+        self._home = self._find_home()
+        self._note(f"Added {', '.join(added)} to tasks.{task}.shares in {self.file}.")
+        if "sums" in added:
+            self._note(f"{SUMS}.")
+        if (uncovered := describe_uncovered(self.policy, added)) is not None:
+            self._note(f"{uncovered}.")
+        if self.policy.api is None:
+            self._note("A device follows that after its next start.")
+        self._note_changes()
 
     def _set_peer(self, name: str, key: str | None) -> None:
         set_peer(self.file, name, key)

@@ -1,9 +1,9 @@
-"""Pin and unpin peers in a policy's file. All its other lines and comments stay as they are, and a running server follows."""
+"""Change peers and shares in a policy's file. All its other lines and comments stay as they are, and a running server follows."""
 
 import fcntl
 import os
 import tomllib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
@@ -35,43 +35,85 @@ def set_peer(file: Path, name: str, key: str | None) -> None:
         peers.pop(name, None)
         if key is not None:
             peers[name] = key
-        found = decode(file.read_bytes(), str(file))
-        text = found.replace("\r\n", "\n").replace("\r", "\n")
-        wanted = {**tomllib.loads(text), "peers": peers}
-        policy_of(wanted, f"{file} is unchanged")
-        edited = _edit_peer(text, name, key)
-        if not peers:
-            edited = edited.replace(f"{HEADING}\n", "")
-        if _parse_settings(edited) != wanted:
-            raise SiteInvalid(
-                f'{file} cannot be edited safely: change it by hand, with a line peers.NAME = "KEY" for each peer'
-            )
-        if "\r\n" in found:
-            edited = edited.replace("\n", "\r\n")
-        mode = file.stat().st_mode
-        replace_file(file.resolve(), edited.encode())
-        file.chmod(mode)
+
+        def edit(text: str) -> str:
+            edited = _edit_peer(text, name, key)
+            return edited if peers else edited.replace(f"{HEADING}\n", "")
+
+        by_hand = 'with a line peers.NAME = "KEY" for each peer'
+        _rewrite_policy(file, lambda settings: settings.update(peers=peers), edit, by_hand)
 
 
-def follow_peers(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
-    """Return a function that returns the policy with the peers that its file has now. While the file is invalid, they stay."""
+def add_shares(file: Path, task: str, added: Sequence[str]) -> None:
+    """Add to what a task shares.
+
+    Raises:
+        SiteInvalid: the policy would be invalid, or the edit would change another setting. Nothing was changed.
+    """
+    import tomlkit  # here, so that a site or a device starts without it
+
+    def change(settings: Any) -> None:
+        shares = settings["tasks"][task].setdefault("shares", [])
+        shares.extend([share for share in added if share not in shares])
+
+    def edit(text: str) -> str:
+        document = tomlkit.parse(text)
+        change(document)
+        return tomlkit.dumps(document)
+
+    with _lock_policies(file.resolve().parent):
+        _rewrite_policy(file, change, edit, f"with {', '.join(added)} in tasks.{task}.shares")
+
+
+def _rewrite_policy(
+    file: Path, change: Callable[[dict[str, Any]], None], edit: Callable[[str], str], by_hand: str
+) -> None:
+    """Apply `edit` to a policy's text, if that has exactly the effect that `change` has on its settings."""
+    found = decode(file.read_bytes(), str(file))
+    text = found.replace("\r\n", "\n").replace("\r", "\n")
+    wanted = {"peers": {}, **tomllib.loads(text)}
+    change(wanted)
+    policy_of(wanted, f"{file} is unchanged")
+    edited = edit(text)
+    if _parse_settings(edited) != wanted:
+        raise SiteInvalid(f"{file} cannot be edited safely: change it by hand, {by_hand}")
+    if "\r\n" in found:
+        edited = edited.replace("\n", "\r\n")
+    mode = file.stat().st_mode
+    replace_file(file.resolve(), edited.encode())
+    file.chmod(mode)
+
+
+def follow_policy(policy: SitePolicy, file: Path, say: Callable[[str], None]) -> Callable[[], SitePolicy]:
+    """Return a function that returns the policy with the peers and shares that its file has now. While that is invalid, they stay.
+
+    Shares follow only if no other setting has changed, because the owner may have agreed to them only together with that.
+    """
     fault = ""
 
     def current() -> SitePolicy:
         nonlocal policy, fault
         try:
-            peers = read_policy(file).peers
+            written = read_policy(file)
         except SiteInvalid as error:
             if str(error) != fault:
                 say(f"The site keeps its peers, because {error}")
             fault = str(error)
             return policy
-        if peers != policy.peers:
-            say(f"Peers are now: {', '.join(peers) or 'none'}.")
-        policy, fault = policy.model_copy(update={"peers": peers}), ""
+        if written.peers != policy.peers:
+            say(f"Peers are now: {', '.join(written.peers) or 'none'}.")
+        policy, fault = policy.model_copy(update={"peers": written.peers}), ""
+        if written.tasks != policy.tasks and _omit_shares(written) == _omit_shares(policy):
+            for task, rules in written.tasks.items():
+                say(f"Task {task} now shares: {', '.join(rules.shares) or 'only updates'}.")
+            policy = written
         return policy
 
     return current
+
+
+def _omit_shares(policy: SitePolicy) -> dict[str, Any]:
+    return policy.model_dump(exclude={"tasks": {"__all__": {"shares"}}})
 
 
 def _edit_peer(text: str, name: str, key: str | None) -> str:

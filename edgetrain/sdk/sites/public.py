@@ -70,13 +70,16 @@ class Sites:
             TaskNotFound: The task has no program, and is not known here.
         """
         from edgetrain.sdk.sites.inviting import prepare_task
+        from edgetrain.sdk.sites.need_words import describe_approval
 
         name, invited = prepare_task(self._session, task)
-        if invited.program is None:
+        if invited.program is None or invited.spec is None:
             self._session.check_task(name)
             raise TaskNotFound(
                 f"task {name} has no program: expected its file, which `edgetrain sites describe` can write"
             )
+        for sentence in describe_approval(name, invited.program, invited.spec):
+            self._session.reporter.note(sentence)
         return invited.program
 
     def list(self) -> "SitesDocument":

@@ -19,7 +19,7 @@ from edgetrain.models.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.sites.documents import LogEntry
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.log import read_entry
-from edgetrain.sdk.sites.pinning import follow_peers
+from edgetrain.sdk.sites.pinning import follow_policy
 
 
 def serve(
@@ -42,7 +42,7 @@ def serve(
         worker = Worker(
             store, open_data, load=load_program, limited=libraries_limited_to, running=home.folder / layout.RUNNING
         )
-        current = follow_peers(policy, file, say)
+        current = follow_policy(policy, file, say)
 
         def work() -> bool:
             nonlocal told

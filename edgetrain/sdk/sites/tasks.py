@@ -32,4 +32,8 @@ def write_task(
     """
     source, reasons = propose_task_source(description, label_column, learn, model)
     write_new(file, source)
+    if model == "trees":
+        reasons.append(
+            "Trees need `sums` in each policy's shares. Owners are asked for that when they approve the program."
+        )
     return reasons

@@ -5,7 +5,7 @@ from typing import Annotated, Any, Final, Literal
 from pydantic import Field, WithJsonSchema
 
 from edgetrain import limits
-from edgetrain.contracts import Availability, Contract, Identifier
+from edgetrain.contracts import Availability, Contract, Identifier, Sha256
 from edgetrain.contracts.changes import POSITION
 from edgetrain.ids import ID_PATTERN
 
@@ -173,6 +173,13 @@ class BrowserWorkQuery(WorkQuery):
     browser: str = Field(
         pattern="^[A-Za-z0-9]{16,64}$", description="Permanent id that the browser generates for itself"
     )
+
+
+class SiteProgramQuery(Contract):
+    """`GET /device/site/program`."""
+
+    task: Identifier = Field(description="The program's task")
+    program: Sha256 = Field(description="The hash that the operator has given to the site's owner")
 
 
 class SiteWorkQuery(Contract):

@@ -1,7 +1,16 @@
 """Read a task's current data and the program that belongs to it."""
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry, Manifest, ProgramPointer, RunInput, TaskSpec
+from edgetrain.contracts import (
+    DataIndex,
+    DatasetPointer,
+    FileEntry,
+    Manifest,
+    ProgramPointer,
+    RunInput,
+    TaskSpec,
+    program_hash,
+)
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.errors import DataInvalid, DataNotFound, TaskNotBuilt
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
@@ -83,6 +92,20 @@ def find_current_spec(models: ObjectStore, task: str) -> TaskSpec | None:
     """Return the description of the task's current program, or None if it has none."""
     program = find_record(models, keys.program_pointer(task), ProgramPointer)
     return None if program is None else read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec)
+
+
+def hash_stored_program(program: ProgramPointer, spec: TaskSpec) -> str:
+    """Return the hash by which owners approve a program."""
+    return program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
+
+
+def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec | None:
+    """Return the description of the task's current program, if owners approve that by this hash."""
+    program = find_record(models, keys.program_pointer(task), ProgramPointer)
+    if program is None:
+        return None
+    spec = _read_spec(models, program)
+    return spec if hash_stored_program(program, spec) == sha256 else None
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:

@@ -82,13 +82,16 @@ class Cloud:
         ).model_copy(update=changed)
         return self.rounds.tickets.open(row).round
 
-    def ask(self, who: str, agent: str = "", **reported: object) -> Response:
+    def ask(self, who: str, agent: str = "", declined: str = "", **reported: object) -> Response:
         """Call `GET /tasks/next` as a device (`d-...`) or as a user with one browser."""
         asked = {"task": "digits", "examples": 10, **reported}
         if not who.startswith("d-"):
             asked.setdefault("browser", BROWSER)
         query = "&".join(f"{name}={value}" for name, value in asked.items())
-        return get_next_task(self.rounds, Request(headers={"user-agent": agent}, query=query, **self._caller(who)))
+        return get_next_task(
+            self.rounds,
+            Request(headers={"user-agent": agent, "x-declined": declined}, query=query, **self._caller(who)),
+        )
 
     def ticket(self, who: str) -> Ticket:
         answer = self.ask(who)

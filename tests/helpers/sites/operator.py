@@ -40,7 +40,7 @@ from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.authorise_device import authorise_device
 from edgetrain.server.api.devices.declare_site import declare_site
 from edgetrain.server.api.devices.enrol_device import enrol_device
-from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.devices.get_site_work import get_site_program, get_site_work
 from edgetrain.server.api.devices.remove_site import remove_site
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import get_next_task
@@ -143,6 +143,7 @@ class Operator(Federation):
         self._authorise = serve_authoriser(partial(authorise_device, devices, self.publisher.key_id, self.clock))
         routes = {
             "POST /device/enrolment": partial(enrol_device, devices, sites, self.wake, self.date),
+            "GET /device/site/program": partial(get_site_program, rounds.models),
             "GET /device/site/work": partial(get_site_work, rounds, sites),
             "POST /device/site/answers": partial(add_site_answer, rounds, sites, devices),
             "POST /device/site/declaration": partial(declare_site, sites, devices),

@@ -234,6 +234,9 @@ class Callers:
         run = operator.federate(DIGITS, run_id=name, rounds=1, sites=[name, silent_name])
         try:
             with refusal_of("GetSiteWork"):
+                invited = invitation.tasks[DIGITS]
+                assert site.describe_program(DIGITS, invited.program) == invited.spec
+                assert site.describe_program("unbuilt", invited.program) is None
                 eventually(lambda: site.site_work(name), "the run has work for the site", pause=LONG_PAUSE)
                 time.sleep(FRESH_SECONDS)
                 work = site.site_work(name)

@@ -65,6 +65,7 @@ MADE_OF_THESE = {
     "GET /tasks/next",
     "GET /device/tasks/next",
     "GET /device/site/work",
+    "GET /device/site/program",
     "GET /device/models/{task}",
 }
 NOT_OF_TRAINING = {"GET /feedback/{task}", "GET /feedback/{task}/{id}", "GET /openapi.json", "GET /trainings"}

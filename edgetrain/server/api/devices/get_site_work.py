@@ -1,4 +1,4 @@
-"""`GET /device/site/work`: return a site's work."""
+"""`GET /device/site/work`: return a site's work. `GET /device/site/program`: describe a program before its approval."""
 
 from functools import partial
 from typing import Final
@@ -10,11 +10,13 @@ from edgetrain.federated.fleet.software import software_of
 from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.server.api.callers import site_of
 from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
-from edgetrain.server.api.queries import SiteWorkQuery
+from edgetrain.server.api.queries import SiteProgramQuery, SiteWorkQuery
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.api.rounds.get_next_task import file_of, ticket_of
+from edgetrain.server.state.current_task import find_spec_by_hash
 from edgetrain.server.state.fleet.site_work import changed
 from edgetrain.server.state.fleet.sites import SiteStore
+from edgetrain.storage.base import ObjectStore
 
 #: Until then it is not worth a request to learn whether the run was stopped.
 FRESH_SECONDS: Final = 2
@@ -48,6 +50,18 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
             )
             return Response(200, ticket, {"Cache-Control": NO_STORE})
     return Response(204, None, {"Cache-Control": NO_STORE, "Retry-After": str(limits.LIVE_PAUSE_SECONDS)})
+
+
+def get_site_program(models: ObjectStore, request: Request) -> Response:
+    """Return the `task.json` of a task's current program to a site that knows its hash.
+
+    Raises:
+        RequestRefused: the caller is not a site, or a parameter is wrong.
+    """
+    site_of(request)
+    query = read_query(request, SiteProgramQuery)
+    spec = find_spec_by_hash(models, query.task, query.program)
+    return Response(204 if spec is None else 200, spec, {"Cache-Control": NO_STORE})
 
 
 def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:

@@ -52,6 +52,19 @@ ANY_MODEL: Final = {
 LABELS: Final = (patterns.MANIFESTS, patterns.DETECTORS, patterns.VERSION_SPECS)
 
 
+GET_SITE_WORK: Final = Function(
+    name="GetSiteWork",
+    variables=(MODELS, RUNS, STATE_TABLE),
+    access=Access(
+        models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES)),
+        runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
+        state_table=(Rows(actions=("GetItem", "PutItem", "Query"), partitions=(patterns.SITE_WORK,)),),
+    ),
+    rate=limits.CONTRIBUTION_RATE,
+    burst=limits.CONTRIBUTION_BURST,
+    answers_rounds=True,
+)
+
 ROUTES: Final[dict[str, ApiRoute]] = {
     "EnrolDevice": ApiRoute(
         "POST /device/enrolment",
@@ -180,17 +193,18 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=(),
         for_devices=True,
         query=queries.SiteWorkQuery,
-        function=Function(
-            variables=(MODELS, RUNS, STATE_TABLE),
-            access=Access(
-                models=Objects(reads=(patterns.PROGRAMS, patterns.STRATEGIES), tells_missing=False),
-                runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
-                state_table=(Rows(actions=("GetItem", "PutItem", "Query"), partitions=(patterns.SITE_WORK,)),),
-            ),
-            rate=limits.CONTRIBUTION_RATE,
-            burst=limits.CONTRIBUTION_BURST,
-            answers_rounds=True,
-        ),
+        function=GET_SITE_WORK,
+    ),
+    "GetSiteProgram": ApiRoute(
+        "GET /device/site/program",
+        "devices",
+        "Describe a program that the site's owner is asked to approve",
+        {200: Reply("Its `task.json`", contracts.TaskSpec), 204: Reply("It is not the task's current program")},
+        ("not_a_site", *STORED),
+        scopes=(),
+        for_devices=True,
+        query=queries.SiteProgramQuery,
+        function=GET_SITE_WORK,
     ),
     "AddSiteAnswer": ApiRoute(
         "POST /device/site/answers",
@@ -268,6 +282,7 @@ ROUTES.update(
         headers={
             "X-Poll-Seconds": "The interval between runs, from 1 to 86400, if the owner has chosen one",
             "X-Data-Changed": "When the device's examples last changed, in seconds since 1970",
+            "X-Declined": "The tickets that it has refused, with commas between them, each as `TICKET DEADLINE CAUSE`",
         },
     ),
     AddHeartbeatByDevice=_of_devices(rounds.ROUTES["AddHeartbeat"], errors=("client_set_aside", *rounds.TICKET)),

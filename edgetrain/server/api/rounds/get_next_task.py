@@ -2,7 +2,6 @@
 
 import json
 import math
-from datetime import UTC, datetime
 from functools import partial
 from typing import Final
 
@@ -21,7 +20,6 @@ from edgetrain.federated.invitations import (
     is_invited,
 )
 from edgetrain.federated.protocol.features import (
-    CODE,
     LEARNER,
     LEGACY_FEATURES,
     METRICS,
@@ -33,6 +31,7 @@ from edgetrain.server.api.models.catalogue import checked_task
 from edgetrain.server.api.ports import VersionStore
 from edgetrain.server.api.queries import BrowserWorkQuery
 from edgetrain.server.api.rounds.contributions import Rounds, Sender, round_id, sender_of
+from edgetrain.server.api.rounds.declines import find_declines, find_lack, format_deadline, record_declines
 from edgetrain.server.api.rounds.pacing import read_poll_seconds
 from edgetrain.server.state.fleet.tickets import Opened
 
@@ -84,7 +83,11 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     openings, held, done = rounds.tickets.openings(task), find_reason_to_wait(availability), False
     shown_to_it = [opened for opened in openings if METRICS in features or not opened.round.is_evaluation]
     able = [opened for opened in shown_to_it if features.issuperset(list_required_features(opened.round))]
-    for opened in sorted(able, key=lambda opened: opened.round.opened_at) if held is None else ():
+    declines = find_declines(request, client, features, openings) if sender.kind == "device" else {}
+    if declines or known.declines:
+        record_declines(rounds, task, known, declines, openings, now)
+    willing = [opened for opened in able if opened.round.run_id not in declines]
+    for opened in sorted(willing, key=lambda opened: opened.round.opened_at) if held is None else ():
         ticket = _ticket(rounds, opened, known, now)
         done = done or (ticket is not None and ticket.state != "GIVEN")
         # An aborted execution leaves its round open, but no longer waits for updates.
@@ -104,10 +107,7 @@ def _next_task(rounds: Rounds, request: Request) -> Response:
     is_known = bool(openings) or rounds.trains(task)
     reason: str | None = held or (None if is_known else "program")
     if reason is None and not able and any(now < opened.round.deadline for opened in shown_to_it):
-        lacking = (
-            {name for name in list_required_features(opened.round) if name not in features} for opened in shown_to_it
-        )
-        reason = "code" if any(all(name.startswith(CODE) for name in names) for names in lacking) else "upgrade"
+        reason = "code" if any(find_lack(opened.round, features) == "code" for opened in shown_to_it) else "upgrade"
         if sender.kind == "browser" and all(opened.round.trainer for opened in shown_to_it):
             reason = "trainer"
         elif sender.kind == "browser" and all(opened.round.learner for opened in shown_to_it):
@@ -241,7 +241,7 @@ def ticket_of(
         last_update=last_update,
         measuring=row.measuring if METRICS in features else None,
         requires=list_required_features(row) if names_features else (),
-        deadline=datetime.fromtimestamp(row.deadline, UTC).isoformat(timespec="seconds"),
+        deadline=format_deadline(row),
         seconds=row.deadline - now,
         heartbeat_seconds=limits.HEARTBEAT_SECONDS,
     )

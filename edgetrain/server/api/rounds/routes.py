@@ -71,8 +71,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 runs=Objects(reads=(patterns.GLOBALS,), tells_missing=False),
                 state_table=(
                     Rows(actions=("Query", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
-                    Rows(actions=("GetItem", "PutItem"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
-                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                    Rows(actions=("GetItem", "PutItem", "Query"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
                     Rows(actions=("PutItem", "Query"), partitions=(row_keys.dynamo_person("*"),)),
                     *PACES,
                 ),

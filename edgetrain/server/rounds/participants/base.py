@@ -54,6 +54,8 @@ class CollectedUpdates:
     outcomes: tuple[SiteOutcome, ...] = ()
     #: The tickets that have neither an update nor a refusal.
     unanswered: tuple[TicketRow, ...] = ()
+    #: The cause of each device that has declined the round. They are read only if too few devices have sent an update.
+    declines: tuple[str, ...] = ()
 
     @classmethod
     def join(cls, parts: Sequence[Self]) -> Self:

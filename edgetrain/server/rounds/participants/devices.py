@@ -1,7 +1,12 @@
 """Devices and browsers, which ask for work when they like, and may drop out."""
 
-from edgetrain import keys
+from collections import Counter
+from dataclasses import replace
+from itertools import islice
+
+from edgetrain import keys, limits
 from edgetrain.common.at_once import map_at_once
+from edgetrain.common.text.figures import counted
 from edgetrain.contracts import (
     Cohort,
     InviteDevicesRequest,
@@ -13,6 +18,7 @@ from edgetrain.contracts import (
     SealRoundRequest,
     Tally,
 )
+from edgetrain.contracts.declines import DECLINE_CAUSES
 from edgetrain.contracts.privacy.masks import too_few_masked
 from edgetrain.contracts.tickets import place_of
 from edgetrain.errors import QuorumNotReached
@@ -34,6 +40,7 @@ from edgetrain.server.rounds.participants.remote import (
     read_tickets,
 )
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.reachable import needed_devices
 from edgetrain.server.state.fleet.sites import Wake
 from edgetrain.server.state.run_history import list_measuring_devices
 from edgetrain.storage.base import find_record, read_record
@@ -87,10 +94,17 @@ class Devices(Participants):
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> CollectedUpdates:
         """Accept or refuse each update that devices and browsers have sent so far. The round stays open."""
-        return collect_tickets(stores, cohort, {})
+        own = collect_tickets(stores, cohort, {})
+        if len(own.accepted) >= needed_devices(self.run.input):
+            return own
+        clients = islice(stores.tickets.all_checked_in(self.run.task), limits.MAX_AWAITED_CLIENTS)
+        declines = (client.declines.get(cohort.run_id) for client in clients)
+        return replace(own, declines=tuple(one.cause for one in declines if one and one.round == cohort.round))
 
     def describe_absence(self, own: CollectedUpdates) -> str:
         """Explain, for a quorum error, that too few devices came or sent an update in time; return "" if neither is the case."""
+        if own.declines:
+            return self._describe_declines(own)
         given, silent = self.run.input, own.tickets - len(own.verdicts)
         if not own.tickets:
             turnout = "no device or browser came"
@@ -105,13 +119,23 @@ class Devices(Participants):
             f"{self.run.task}` prints on the devices, and resume the run when they are ready"
         )
 
+    def _describe_declines(self, own: CollectedUpdates) -> str:
+        causes = "; ".join(
+            f"{counted(count, 'device')} refused, because {DECLINE_CAUSES[cause]}"
+            for cause, count in Counter(own.declines).most_common()
+        )
+        return (
+            f"{causes}: see what `edgetrain device train --task {self.run.task}` prints on the devices. Then resume the run, or start "
+            "one that they accept"
+        )
+
     def require_quorum(self, own: CollectedUpdates, number: int) -> None:
         """Raise `QuorumNotReached` if fewer than `min_devices` updates of devices and browsers were accepted in round `number`."""
         accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
         if accepted < wanted:
+            remedy = self._describe_declines(own) if own.declines else "resume the run when more of them are online"
             raise QuorumNotReached(
-                f"round {number}: {accepted} updates of devices and browsers were accepted, min_devices is {wanted}: resume the run when "
-                "more of them are online"
+                f"round {number}: {accepted} updates of devices and browsers were accepted, min_devices is {wanted}: {remedy}"
             )
 
     def close(
@@ -121,8 +145,8 @@ class Devices(Participants):
 
         `first` is the earlier result of `collect`. Its receipts are not checked again, and those that arrived since then still count.
         """
-        counted = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
-        return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, counted)
+        received = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
+        return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, received)
 
     def compute_total_weight(self, weight: int) -> int | None:
         """Return None: the whole population of devices is unknown."""
@@ -137,9 +161,9 @@ class Devices(Participants):
         run, number = self.run, request.round
         receipts = able = [] if run.input.is_evaluation else self._read_measuring_receipts(stores, number)
         if request.is_last:
-            counted = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
+            received = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
             receipts = select_measuring_receipts(
-                row.receipt for row in read_tickets(stores, request, counted) if row.receipt
+                row.receipt for row in read_tickets(stores, request, received) if row.receipt
             )
         clients = [receipt.client for receipt in receipts]
 

@@ -6,16 +6,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from edgetrain import keys, limits
+from edgetrain import limits
 from edgetrain.common.p256 import public_pem
-from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask, program_hash
+from edgetrain.contracts import DataIndex, EnrolmentRow, Invitation, InvitedSite, InvitedTask
 from edgetrain.contracts.devices import EnrolmentDocument
 from edgetrain.contracts.sites.at_operator import KEEPER_MARKS
 from edgetrain.errors import NameTaken, UsageError
 from edgetrain.federated.fleet.codes import new_code, secret_of
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.ids import is_id
-from edgetrain.server.state.current_task import file_of, find_index, read_program
+from edgetrain.server.state.current_task import find_index, hash_stored_program, read_program
 from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.publisher import Publisher
 from edgetrain.server.state.fleet.sites import SiteStore
@@ -134,8 +134,7 @@ def task_for_sites(data: ObjectStore, models: ObjectStore, task: str) -> Invited
     if not is_trained(models, task):
         return InvitedTask()
     program, spec = read_program(models, find_index(data, task) or DataIndex.without_data(task))
-    sha256 = program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
-    return InvitedTask(program=sha256, spec=spec)
+    return InvitedTask(program=hash_stored_program(program, spec), spec=spec)
 
 
 def _check_fleet(name: str, count: object) -> None:

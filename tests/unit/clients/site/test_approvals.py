@@ -7,16 +7,21 @@ import pytest
 
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
-from edgetrain.contracts import AuditedWork, AuditRecord, StoredFile
+from edgetrain.contracts import AuditedWork, AuditRecord, SiteStep, StoredFile, TaskSpec
+from edgetrain.contracts.learners import Trees
 from edgetrain.errors import SiteInvalid
+from edgetrain.federated.learners.registry import add_learner
 from edgetrain.sdk.sites.homes import STATE_FOLDER
+from edgetrain.sdk.sites.need_words import describe_approval
 from edgetrain.sdk.sites.owner import Site, open_site
+from edgetrain.sdk.sites.pinning import follow_policy
 from edgetrain.storage.folder import DurableFolder
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, examples_of
 
 NAMED, FIRST, SECOND = "0" * 64, "a" * 64, "b" * 64
+TREES = add_learner(SPEC, Trees())
 
 
 @pytest.fixture
@@ -32,10 +37,10 @@ def site_of(policy: Path) -> Site:
     return open_site(policy, progress=False)
 
 
-def offer(policy: Path, program: str) -> None:
+def offer(policy: Path, program: str, described: TaskSpec = SPEC) -> None:
     """Record work with a program, as the courier does."""
     store = DurableFolder(policy.parent / STATE_FOLDER / "device")
-    store.put(key := layout.copied("day", program), SPEC.model_dump_json().encode())
+    store.put(key := layout.copied("day", program), described.model_dump_json().encode())
     spec = StoredFile(key=key, sha256=program, size=1)
     about = AuditedWork(attempt="a", work="train", task="toy", run_id="run", round=1, program=program, spec=spec)
     AuditLog(store).append(AuditRecord(event="refused", policy=NAMED, about=about))
@@ -117,3 +122,39 @@ def test_a_withdrawal_holds_at_once_also_for_warm_functions(operator: Operator, 
         north.courier.send(north.policy, attempt)
     assert operator.outcome("north").result.refusal == "program"
     assert (len(north.records("sent")), north.reads > reads) == (1, before == "send")
+
+
+def test_an_approval_names_all_needs_and_adds_only_what_the_owner_agrees_to(policy: Path, capsys) -> None:
+    offer(policy, FIRST, TREES)
+    written, site = policy.read_text(), open_site(policy)
+    running = follow_policy(site.policy, policy, print)
+    site.approve()
+    said = capsys.readouterr().err
+    assert ('add "sums"' in said, 'needs "metrics"' in said, policy.read_text()) == (True, True, written)
+    site.approve(confirm=lambda share: share == "sums")
+    assert policy.read_text() == written + 'shares = ["sums"]\n'
+    assert running().tasks["toy"].shares == ("sums",)
+    policy.write_text(policy.read_text() + "min_group = 50\n")
+    site.approve(share="metrics")
+    assert site.policy.tasks["toy"].shares == ("sums", "metrics")
+    assert running().tasks["toy"].shares == ("sums",), "metrics were agreed to only with the larger groups"
+
+
+def test_an_unknown_share_approves_nothing(policy: Path) -> None:
+    with pytest.raises(SiteInvalid, match=r"is unchanged.*'summs'"):
+        site_of(policy).approve(FIRST, share="summs")
+    assert listed(policy) == [(NAMED, "policy")]
+
+
+def test_no_share_is_proposed_that_a_budget_does_not_cover(policy: Path, capsys) -> None:
+    policy.write_text("max_example_epsilon = 8\n" + policy.read_text())
+    offer(policy, FIRST, TREES)
+    open_site(policy).approve(confirm=pytest.fail)
+    assert "max_example_epsilon cannot cover" in capsys.readouterr().err
+
+
+def test_both_sides_learn_of_a_program_before_any_run(operator: Operator) -> None:
+    north = operator.sites["north"]
+    for program, spec in ((operator.program, SPEC), (FIRST, None)):
+        assert north.courier.serve(SiteStep(step="program", policy=north.policy, program=("toy", program))).spec == spec
+    assert ["--share sums" in describe_approval("toy", FIRST, spec)[0] for spec in (SPEC, TREES)] == [False, True]

@@ -18,6 +18,7 @@ from edgetrain.deployment.handlers.route_entry import Route, serve_route
 from edgetrain.errors import RequestRefused, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import make_assignment
+from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.federated.protocol.formats import Int8
 from edgetrain.server.api.http import Request
 from edgetrain.server.api.refusals import CODES
@@ -117,6 +118,36 @@ def test_a_ticket_that_is_handed_back_frees_its_seat_at_once(cloud: Cloud) -> No
     cloud.clock[0] += 5
     assert cloud.ask("d-3").status == 204, "a sweep counts the same"
     assert cloud.ticket("d-1").ticket == ticket.ticket, "a restarted device may send what it has stored"
+
+
+def decline(cloud: Cloud, who: str, ticket: Ticket) -> int:
+    cloud.clock[0] += 3
+    return cloud.ask(who, declined=f"{ticket.ticket} {ticket.deadline} masks").status
+
+
+def test_the_wait_ends_when_all_known_devices_and_enough_of_them_have_answered(cloud: Cloud) -> None:
+    cloud.open(goal=2)
+    first = cloud.ticket("d-1")
+    assert (decline(cloud, "d-1", first), cloud.waiting.succeeded) == (204, []), "a second one may still start"
+    second, third = cloud.ticket("d-2"), cloud.ticket("d-3")
+    decline(cloud, "d-2", second)
+    cloud.send("d-3", third, update_of(third))
+    assert not cloud.waiting.succeeded
+    decline(cloud, "d-1", first)
+    assert cloud.waiting.succeeded == ["token"]
+
+    cloud.open(goal=2, task_token="resumed")
+    assert decline(cloud, "d-1", first) == 200, "its owner may have agreed since"
+    decline(cloud, "d-1", cloud.ticket("d-1"))
+    assert cloud.waiting.succeeded == ["token"], "the other one has not been asked again"
+    assert refused(lambda: cloud.ask("d-1", declined="odd")) == "parameter_invalid"
+
+
+def test_no_round_waits_for_devices_that_have_not_allowed_its_code(cloud: Cloud) -> None:
+    cloud.open(goal=1, trainer="a" * 64)
+    cloud.ask("d-1", features=",".join(FEATURES))
+    assert cloud.rounds.tickets.checked_in("digits", "d-1").declines["run"].cause == "code"
+    assert cloud.waiting.succeeded == ["token"]
 
 
 def test_a_refused_update_frees_its_seat(cloud: Cloud) -> None:

@@ -16,7 +16,7 @@ from edgetrain.contracts import SiteAnswer, SiteJob, SiteOutcome, SiteRow, SiteT
 from edgetrain.deployment.handlers.route_entry import Route, serve_route
 from edgetrain.server.api.devices.add_site_answer import add_site_answer
 from edgetrain.server.api.devices.declare_site import declare_site
-from edgetrain.server.api.devices.get_site_work import get_site_work
+from edgetrain.server.api.devices.get_site_work import get_site_program, get_site_work
 from edgetrain.server.api.devices.remove_site import remove_site
 from edgetrain.server.api.rounds.add_evaluation import add_evaluation
 from edgetrain.server.api.rounds.add_heartbeat import add_heartbeat
@@ -86,6 +86,7 @@ def routes_of_sites(rounds: Rounds, sites: SiteStore, devices: DynamoDevices) ->
     row = SiteRow(name=SITE, device="d", account=None, tasks=("sepsis",), wake=None, joined_at="2026-01-01T00:00:00Z")
     sites.change_site(SITE, lambda _: row)
     return {
+        "GET /device/site/program": partial(get_site_program, rounds.models),
         "GET /device/site/work": partial(get_site_work, rounds, sites),
         "POST /device/site/answers": partial(add_site_answer, rounds, sites, devices),
         "POST /device/site/declaration": partial(declare_site, sites, devices),

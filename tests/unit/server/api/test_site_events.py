@@ -29,8 +29,9 @@ def event_of(name: str) -> Any:
 
 def status_of(name: str, route: Route) -> int:
     event = event_of(name)
-    handler = find_handler(name).read_text()
-    assert handler.startswith(f'"""Route {event["routeKey"]}: `edgetrain.server.api.devices.{name}`.')
+    routes, _, module = find_handler(name).read_text().partition(": ")
+    assert event["routeKey"] in routes.split(maxsplit=1)[1].split(" and ")
+    assert module.startswith(f"`edgetrain.server.api.devices.{name}`.")
     event["requestContext"]["authorizer"]["lambda"]["token"] += name  # each change has its own token
     return int(serve_route(route)(event, FakeContext())["statusCode"])
 

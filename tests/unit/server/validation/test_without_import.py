@@ -95,6 +95,9 @@ def test_a_round_that_nobody_came_to_says_so(world: Federation) -> None:
         QuorumNotReached, match=r"min_clients is 1; no device or browser came in time .* resume the run"
     ):
         world.seal()
+    check_in(world, "d1", "device", declines={RUN: {"round": 1, "opened_at": 0, "cause": "masks"}})
+    with pytest.raises(QuorumNotReached, match="1 device refused, because the owner requires --secure-aggregation"):
+        world.seal()
     devices = Devices(world.record(keys.run_record(RUN), RunRecord))
     assert devices.describe_absence(CollectedUpdates((), tickets=3)).startswith(
         "3 of the 3 devices and browsers that came sent no update"
@@ -109,7 +112,7 @@ def session_of(world: Federation, *devices: dict, api: str | None = "https://api
     return SimpleNamespace(federation=federation, notes=notes, reporter=SimpleNamespace(note=notes.append))
 
 
-def check_in(world: Federation, client: str, kind: str, **fields: str) -> None:
+def check_in(world: Federation, client: str, kind: str, **fields: object) -> None:
     row = CheckIn(client=client, kind=kind, availability=Availability(examples=1), seen_at=0, **fields)
     world.stores.tickets.check_in("toy", client, lambda _: row)
 

@@ -1,0 +1,82 @@
+"""Find all that a task needs of a policy before any run, by the rules that would refuse its work."""
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import NamedTuple
+
+from edgetrain.clients.shared import rules as work_rules
+from edgetrain.contracts import RoundTerms, SitePolicy, TaskPolicy, TaskSpec
+from edgetrain.contracts.trainers import contents_of
+from edgetrain.errors import WorkRefused
+from edgetrain.federated.privacy.example_settings import find_shared_data, find_task_obstacle
+from edgetrain.federated.privacy.site_budgets import find_noisy_metric
+
+#: The work that a rule is about, and its check.
+Check = tuple[str, Callable[[], None]]
+
+
+class Need(NamedTuple):
+    """What a policy lacks for a task, as a sentence without a full stop. Adding `share` to its shares meets the need."""
+
+    sentence: str
+    share: str | None = None
+
+
+def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Need]:
+    """Return what the policy lacks for training and measuring a task. What depends on a run's options is left out."""
+    needs = [*_collect_refusals(_list_checks(policy, rules, spec))]
+    if policy.max_example_epsilon is not None:
+        lack = find_task_obstacle(spec) or find_shared_data(spec, by_owners=True)
+        if lack is not None:
+            needs.append(Need(f"All training will be refused: {lack}"))
+    return [*needs, *_list_measuring_needs(policy, rules, spec)]
+
+
+def list_run_needs(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> list[Need]:
+    """Return what the policy lacks for the terms of a run that has offered work, apart from the approval of its program."""
+    checks: list[Check] = [
+        ("work of that run", partial(work_rules.check_code, rules, terms)),
+        ("training of that run", partial(work_rules.check_training, policy, rules, terms)),
+    ]
+    return [*_collect_refusals(checks)]
+
+
+def trains_layer(policy: SitePolicy, spec: TaskSpec) -> bool:
+    """Return whether the owner trains a `Linear` task's layer by DP-SGD, and sends no sums."""
+    return spec.is_solved and policy.max_example_epsilon is not None
+
+
+def _collect_refusals(checks: Iterable[Check]) -> Iterator[Need]:
+    for work, check in checks:
+        try:
+            check()
+        except WorkRefused as refusal:
+            yield Need(f"All {work} will be refused: {refusal}", "sums" if refusal.code == "shares" else None)
+
+
+def _list_checks(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> Iterator[Check]:
+    if spec.trainer is not None:
+        yield "work", partial(work_rules.check_trainer, rules, spec.trainer.code)
+    yield "work", partial(work_rules.check_own_order, rules, spec)
+    sizes = [spec.model_bytes, *(file.size for file in contents_of(spec.trainer).values())]
+    yield "work", partial(work_rules.check_sizes, policy, sizes)
+    if spec.learner is not None and not trains_layer(policy, spec):
+        yield "training", partial(work_rules.check_sums_allowed, policy, rules, spec.learner.name)
+
+
+def _list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> Iterator[Need]:
+    """Yield why the owner would measure no version. No share is proposed that a privacy budget would not cover."""
+    can_add_noise = find_noisy_metric(spec) is not None
+    if "noisy_metrics" in rules.shares and not can_add_noise:
+        yield Need(
+            "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
+        )
+    if {"metrics", "noisy_metrics", "own_metrics"} & set(rules.shares):
+        return
+    unmeasured = "No metrics will be shared, so the operator can neither evaluate nor compare versions here"
+    if policy.max_epsilon is None and policy.max_example_epsilon is None:
+        yield Need(f'{unmeasured}: that needs "metrics" in shares', "metrics")
+    elif policy.max_epsilon is None and can_add_noise and policy.api is not None:  # a device adds no noise to metrics
+        yield Need(f'{unmeasured}: that needs "noisy_metrics" in shares, which take from the budget', "noisy_metrics")
+    else:
+        yield Need(f"{unmeasured}: the privacy budget would not cover that")

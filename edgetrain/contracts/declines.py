@@ -1,0 +1,40 @@
+"""Why a device takes no part in a round. No cause says anything about its examples."""
+
+from typing import Final, NamedTuple
+
+from edgetrain.contracts.base import Contract, RoundNumber
+
+#: The cause that stands for all that the operator is not told, or does not know yet.
+OTHER_CAUSE: Final = "failed"
+#: By the codes of a policy's refusals, and of what a device lacks. Each follows "because".
+DECLINE_CAUSES: Final = {
+    "paused": "the owner has paused it",
+    "program": "the owner has not approved this program with `edgetrain site approve`",
+    "code": "the owner has not allowed the run's Python code with --allow-code",
+    "upgrade": "its Edgetrain needs an upgrade",
+    "metrics": "the owner shares no metrics",
+    "masks": "the owner requires --secure-aggregation, with a keeper that they trust",
+    "cohort": "the owner requires masked sums of more devices",
+    "noise": "the owner's privacy limit requires noise that the run does not have",
+    "budget": "the owner's privacy limit has no room for this round",
+    "rate": "it has reached its limit of rounds for today",
+    "shares": "the owner's policy lacks `sums` in its shares",
+    OTHER_CAUSE: "of a cause that only the device prints",
+}
+#: The most tickets that a device names in the header `X-Declined`.
+MAX_DECLINED_TICKETS: Final = 8
+
+
+class OfferedTicket(NamedTuple):
+    """A ticket until one deadline. A resumed run offers the same ticket with another deadline."""
+
+    ticket: str
+    deadline: str
+
+
+class Decline(Contract):
+    """A device takes no part in the round that was opened at this time. `cause` is a key of `DECLINE_CAUSES`."""
+
+    round: RoundNumber
+    opened_at: float
+    cause: str

@@ -1,0 +1,105 @@
+"""Note which rounds a polling device declines, and end the wait of a round that no further client would answer."""
+
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from itertools import islice
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import CheckIn, OpenRound, TicketRow
+from edgetrain.contracts.declines import DECLINE_CAUSES, OTHER_CAUSE, Decline, OfferedTicket
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.invitations import compute_sweep_interval, count_free_seats, derive_ticket_id
+from edgetrain.federated.protocol.features import CODE, METRICS, list_required_features
+from edgetrain.server.api.http import Request, shown
+from edgetrain.server.api.rounds.contributions import Rounds
+from edgetrain.server.state.fleet.tickets import Opened
+
+#: A round no longer expects a client that has not asked for work in this time.
+ABSENT_SECONDS: Final = 2 * limits.DEVICE_LONGEST_POLL_SECONDS
+
+
+def format_deadline(row: OpenRound) -> str:
+    """Return a round's deadline as its tickets have it."""
+    return datetime.fromtimestamp(row.deadline, UTC).isoformat(timespec="seconds")
+
+
+def find_declines(
+    request: Request, client: str, features: frozenset[str], openings: Sequence[Opened]
+) -> dict[str, Decline]:
+    """Return, by run, the open rounds that a device has refused, or for which it lacks a feature.
+
+    Raises:
+        RequestRefused: the header `X-Declined` is malformed.
+    """
+    refused = _read_header(request)
+    declines = {}
+    for row in (opened.round for opened in openings if not opened.closed):
+        offered = OfferedTicket(derive_ticket_id(row, client), format_deadline(row))
+        if cause := refused.get(offered) or find_lack(row, features):
+            declines[row.run_id] = Decline(round=row.round, opened_at=row.opened_at, cause=cause)
+    return declines
+
+
+def record_declines(
+    rounds: Rounds, task: str, known: CheckIn, declines: Mapping[str, Decline], openings: Sequence[Opened], now: float
+) -> None:
+    """Store a device's declines, and end the wait of those rounds if all clients have answered. A large fleet skips both."""
+    if rounds.pace.count_clients(now) > limits.MAX_AWAITED_CLIENTS:
+        declines = {}
+    if known.declines != declines:
+        rounds.tickets.check_in(
+            task, known.client, lambda row: (row or known).model_copy(update={"declines": declines})
+        )
+    for opened in openings:
+        is_due = now >= opened.swept_at + compute_sweep_interval(opened.round)
+        if opened.round.run_id in declines and opened.waits(now) and is_due:
+            _end_wait_if_answered(rounds, opened, now)
+
+
+def _end_wait_if_answered(rounds: Rounds, opened: Opened, now: float) -> None:
+    """Check the round during a sweep, so that only one request in each interval reads all clients."""
+
+    def check_and_count(tickets: list[TicketRow]) -> int:
+        if _have_all_answered(rounds, opened.round, tickets, now):
+            rounds.waiting.succeed(opened.round.task_token)
+        return count_free_seats(opened.round, tickets, now)
+
+    rounds.tickets.sweep(opened, now, check_and_count)
+
+
+def _have_all_answered(rounds: Rounds, row: OpenRound, tickets: Sequence[TicketRow], now: float) -> bool:
+    """Return whether as many clients as the round wants have answered or declined, and no other one is known."""
+    clients = [*islice(rounds.tickets.all_checked_in(row.task), limits.MAX_AWAITED_CLIENTS + 1)]
+    if len(clients) > limits.MAX_AWAITED_CLIENTS:
+        return False
+    answered = {one.client for one in tickets if one.is_evaluation == row.is_evaluation and one.state != "GIVEN"}
+    for one in clients:
+        decline = one.declines.get(row.run_id)
+        if decline is not None and decline.opened_at == row.opened_at:
+            answered.add(one.client)
+    present = [one.client for one in clients if one.set_aside_at is None and one.seen_at > now - ABSENT_SECONDS]
+    return len(answered) >= row.goal and answered.issuperset(row.only_devices or present)
+
+
+def find_lack(row: OpenRound, features: frozenset[str]) -> str | None:
+    """Return the cause for which a client with these features gets no ticket for a round, or None."""
+    if row.is_evaluation and METRICS not in features:
+        return "metrics"
+    lacking = [name for name in list_required_features(row) if name not in features]
+    if not lacking:
+        return None
+    return "code" if all(name.startswith(CODE) for name in lacking) else "upgrade"
+
+
+def _read_header(request: Request) -> dict[OfferedTicket, str]:
+    refused = {}
+    for entry in filter(None, request.headers.get("x-declined", "").split(",")):
+        try:
+            ticket, deadline, cause = entry.split()
+        except ValueError as error:
+            raise RequestRefused(
+                f"X-Declined has {shown(entry)}: expected a ticket, its deadline and a cause", code="parameter_invalid"
+            ) from error
+        refused[OfferedTicket(ticket, deadline)] = cause if cause in DECLINE_CAUSES else OTHER_CAUSE
+    return refused
