@@ -10,7 +10,7 @@ OTHER_CAUSE: Final = "failed"
 DECLINE_CAUSES: Final = {
     "paused": "the owner has paused it",
     "program": "the owner has not approved this program with `edgetrain site approve`",
-    "code": "the owner has not allowed the run's Python code with --allow-code",
+    "code": "the owner has not allowed the run's Python code",
     "upgrade": "its Edgetrain needs an upgrade",
     "metrics": "the owner shares no metrics",
     "masks": "the owner requires --secure-aggregation, with a keeper that they trust",

@@ -66,6 +66,7 @@ from edgetrain.server.rounds.run_quality import record_detector_quality
 from edgetrain.server.rounds.run_reference import record_reference
 from edgetrain.server.rounds.run_thresholds import read_base_thresholds
 from edgetrain.server.rounds.seal_round import seal_round
+from edgetrain.server.rounds.select_clients import select_clients
 from edgetrain.server.rounds.shared import RoundStores, read_program
 from edgetrain.server.rounds.write_report import write_report
 from edgetrain.server.state.base_weights import plan_stored_carry
