@@ -136,7 +136,7 @@ def first_policy(
     shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
     defaults = TaskPolicy()
     lines = [
-        "# What this site allows. All settings: docs/site_policy.md. A change takes effect by the next deployment or start.",
+        "# What this site allows. All settings: docs/site_policy.md. A change takes effect with the next deployment or start.",
         *_set(
             name=invitation.name,
             account=invitation.account,

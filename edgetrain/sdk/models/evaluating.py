@@ -26,6 +26,7 @@ from edgetrain.contracts.results import ModelResults, add_caveats
 from edgetrain.datasets.formats import check_kind_options
 from edgetrain.datasets.from_options import open_named_data
 from edgetrain.datasets.holdout.train_test_split import HoldOut
+from edgetrain.datasets.kinds import load_source_module
 from edgetrain.datasets.one_client import make_reader_task
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.options import MEASURING, detect_format
@@ -320,8 +321,9 @@ def _read_examples(
 ) -> tuple[Array, Array, list[str], list[str]]:
     """Return the examples, encoded as the version's training data were, their labels, notes and clients. `read` gets their parts."""
     folder = _open(data, make_reader_task(spec))
-    source = folder.source(make_reader_task(spec).changed(validation_share=0.0))
-    parts = [part for part in source if len(part.y)]
+    with _explain_new_classes(folder, make_reader_task(spec)):
+        source = folder.source(make_reader_task(spec).changed(validation_share=0.0))
+        parts = [part for part in source if len(part.y)]
     if not parts:
         raise DataFileInvalid(
             ". ".join([f"{folder.path} has no labelled examples: expected at least one", *source.notes])
@@ -337,6 +339,21 @@ def _read_examples(
     if unused:
         notes.append(_name_unused(unused))
     return x, y, notes, clients
+
+
+@contextmanager
+def _explain_new_classes(folder: Folder, task: Task) -> Iterator[None]:
+    """If the block refuses data with classes that the model lacks, add all of these and the remedy."""
+    try:
+        yield
+    except DataFileInvalid as error:
+        with suppress(UsageError):  # the first refusal is raised below
+            if classes := load_source_module(folder.choose_kind(task)).find_growth(task, folder).classes:
+                error.args = (
+                    f"{error}. The model does not know {listed([*classes])}: leave out those examples; or add them to the task with "
+                    "`edgetrain tasks update`, and train again",
+                )
+        raise
 
 
 def _number_clients(clients: Sequence[str]) -> list[int]:
