@@ -29,7 +29,7 @@ def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Ne
         lack = find_task_obstacle(spec) or find_shared_data(spec, by_owners=True)
         if lack is not None:
             needs.append(Need(f"All training will be refused: {lack}"))
-    return [*needs, *_list_measuring_needs(policy, rules, spec)]
+    return [*needs, *list_measuring_needs(policy, rules, spec)]
 
 
 def list_run_needs(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> list[Need]:
@@ -38,7 +38,7 @@ def list_run_needs(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> 
         ("work of that run", partial(work_rules.check_code, rules, terms)),
         ("training of that run", partial(work_rules.check_training, policy, rules, terms)),
     ]
-    return [*_collect_refusals(checks)]
+    return [*_collect_refusals(checks), *list_measuring_needs(policy, rules, None)]
 
 
 def trains_layer(policy: SitePolicy, spec: TaskSpec) -> bool:
@@ -64,9 +64,9 @@ def _list_checks(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> Itera
         yield "training", partial(work_rules.check_sums_allowed, policy, rules, spec.learner.name)
 
 
-def _list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> Iterator[Need]:
+def list_measuring_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[Need]:
     """Yield why the owner would measure no version. No share is proposed that a privacy budget would not cover."""
-    can_add_noise = find_noisy_metric(spec) is not None
+    can_add_noise = spec is None or find_noisy_metric(spec) is not None
     if "noisy_metrics" in rules.shares and not can_add_noise:
         yield Need(
             "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"

@@ -8,7 +8,7 @@ from typing import Literal
 from edgetrain import keys
 from edgetrain.clients.shared import layout
 from edgetrain.clients.shared.audit import AuditLog
-from edgetrain.clients.shared.needs import Need, list_needs, list_run_needs
+from edgetrain.clients.shared.needs import Need, list_measuring_needs, list_needs, list_run_needs
 from edgetrain.clients.site import membership
 from edgetrain.clients.site.plain_words import SUMS, describe_uncovered
 from edgetrain.clients.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
@@ -342,7 +342,10 @@ class Site:
         if work is not None and work.program == program and work.work == "train" and work.training is not None:
             return list_run_needs(self.policy, rules, work.training)
         unknown = f"What the program needs of the policy is unknown here ({described})"
-        return [Need(f"{unknown}: `edgetrain sites program` shows it to the operator")]
+        return [
+            Need(f"{unknown}: `edgetrain sites program` shows it to the operator"),
+            *list_measuring_needs(self.policy, rules, None),
+        ]
 
     def _fetch_spec(self, task: str, program: str) -> TaskSpec | str:
         """Return the operator's description of a program, or why there is none."""

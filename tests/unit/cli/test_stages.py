@@ -29,6 +29,12 @@ def test_what_cannot_take_effect_is_refused(edgetrain_, cloud, options, words):
     assert cloud.devices.rollouts() == []
 
 
+def test_a_first_roll_out_does_not_miss_counts_that_cannot_exist_yet(edgetrain_, cloud, monkeypatch):
+    monkeypatch.setattr(outputs, "read_outputs", lambda _: {"WatchFleetFunction": "f"})
+    cloud.publish(2)
+    assert "send once they answer" in edgetrain_(*ROLL_OUT, "--stages", "10,100").stderr
+
+
 def test_stages_are_shown_and_followed(edgetrain_, cloud, monkeypatch):
     monkeypatch.setattr(outputs, "read_outputs", lambda _: {"WatchFleetFunction": "f"})
     cloud.roll_out(1)

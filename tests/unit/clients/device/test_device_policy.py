@@ -11,6 +11,7 @@ from edgetrain.clients.shared.ledger import Ledger
 from edgetrain.contracts import ExamplePrivacy
 from edgetrain.errors import DataInvalid, SiteInvalid
 from edgetrain.sdk.sites.device_policy import terms_of_policy
+from edgetrain.sdk.sites.owner import open_site
 from edgetrain.storage.folder import DurableFolder
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.policies import ALLOWING, guarded
@@ -66,6 +67,16 @@ def test_the_order_is_secret_only_if_the_policy_says_so(client: Client, line):
     trainer, _ = guarded(client, ALLOWING + line)
     assert trainer.take_part(client.cloud.open_round()).state == "counted"
     assert len([*client.folder.rglob("order.secret")]) == bool(line)
+
+
+def test_an_approval_names_what_else_the_offering_run_would_be_refused_for(client: Client, capsys):
+    trainer, site = guarded(client, '[tasks.toy]\ndata = "data"\nmin_examples = 1000000\n')
+    assert trainer.take_part(client.cloud.open_round()).cause == "program"
+    open_site(site.file).approve()
+    said = capsys.readouterr().err
+    assert "min_examples is 1,000,000" in said
+    assert "--share metrics" in said
+    assert trainer.take_part(client.cloud.open_round(2)).cause == "failed", "no cause is about the examples"
 
 
 def test_the_owners_commands_apply_to_a_device(client: Client):

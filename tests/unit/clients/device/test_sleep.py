@@ -3,6 +3,7 @@
 import json
 import os
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 
@@ -92,6 +93,17 @@ def test_it_tells_when_its_examples_have_changed_unless_it_has_a_limit(client, m
     Station(client).start(max_epsilon=8).once()
     assert float(told[0]) == float(told[1]) < float(told[2])
     assert told[3] is None
+
+
+def test_it_tells_which_tickets_it_has_refused_and_looks_at_a_resumed_round_again(client, monkeypatch):
+    request = Mock(wraps=client.cloud.request)
+    monkeypatch.setattr(client.cloud, "request", request)
+    participant, refused = Station(client).start(max_epsilon=8), []
+    for deadline in ("2026-01-01T00:01:00+00:00", "2026-01-01T00:09:00+00:00"):
+        refused.append(f"{client.cloud.open_round(deadline=deadline).ticket} {deadline} noise")
+        participant.once()
+        participant.once()
+        assert request.call_args.args[2]["X-Declined"] == ",".join(refused)
 
 
 def test_no_connection_is_used_again_after_a_sleep():
