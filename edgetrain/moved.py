@@ -79,7 +79,6 @@ MOVED: Final = {
     "edgetrain.lambda_entry": "edgetrain.deployment.handlers",
     "edgetrain.local": "edgetrain.deployment",
     "edgetrain.operations": "edgetrain.server.operations",
-    "edgetrain.operations.schedules.places": "edgetrain.server.validation.places",
     "edgetrain.owner": "edgetrain.clients.shared",
     "edgetrain.prediction": "edgetrain.models.inference",
     "edgetrain.prediction.bounds": "edgetrain.inputs.bounds",

@@ -224,7 +224,9 @@ class Site:
             if confirm is not None and confirm(need.share):
                 self._add_shares(chosen, [need.share])
             else:
-                self._note(f"The policy is unchanged. To agree, approve again with `--share {need.share}`.")
+                self._note(
+                    f"To agree to that, run `edgetrain site approve {program} --task {chosen} --share {need.share}`."
+                )
         self._record("approved", f"program {program} for task {chosen}")
         self._home.store.put(layout.approval(chosen, program), b"")
         return program

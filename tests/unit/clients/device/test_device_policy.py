@@ -75,7 +75,7 @@ def test_an_approval_names_what_else_the_offering_run_would_be_refused_for(clien
     open_site(site.file).approve()
     said = capsys.readouterr().err
     assert "min_examples is 1,000,000" in said
-    assert "--share metrics" in said
+    assert 'needs "metrics" in shares' in said
     assert trainer.take_part(client.cloud.open_round(2)).cause == "failed", "no cause is about the examples"
 
 
