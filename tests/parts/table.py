@@ -97,7 +97,7 @@ APPLICATION = (
         without=(*OF_SITES, *OF_API, *OF_CLI, *JUDGES.tests),
         paths=(
             *(*DEPLOYED, *ROUNDS, *DATA, *RESULTS, *STARTING),
-            *_packages("federated server/operations tasks sdk"),
+            *_packages("federated server/comparison server/operations tasks sdk"),
         ),
     ),
     Part("engines", (ENGINES,), paths=MODELS),

@@ -24,7 +24,8 @@ def check_stages(
         return
     if devices.rollout(task) is None:  # without a version, no device can have counted anything
         note(
-            "A stage passes only with counts, which devices send once they answer, if they run with --share-counts. --without-counts needs none."
+            "A stage passes only with counts, which devices send once they answer, if they run with --share-counts. "
+            "--without-counts needs none."
         )
         return
     sources = devices.monitoring.list_sources()
