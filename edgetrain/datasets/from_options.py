@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, cast
 
 from edgetrain.common.options import flag, list_texts
 from edgetrain.common.reporter import Reporter
@@ -274,6 +274,11 @@ def parse_table_options(options: "DataOptions") -> "Reading":
         day_first=DATE_ORDERS.get(order),
         decimal=DECIMAL_MARKS.get(mark),
     )
+
+
+def parse_learned(given: str | None) -> Literal["classes", "numbers"] | None:
+    """Return the value of `--learn`, or raise `UsageError`."""
+    return None if given is None else _check_choice("learn", given, ("classes", "numbers"))
 
 
 def _check_choice(name: str, value: str, choices: Sequence[str]) -> Any:

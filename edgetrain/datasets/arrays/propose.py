@@ -9,6 +9,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.text.answers import in_order
 from edgetrain.common.text.names import merge_spellings
 from edgetrain.contracts import SAMPLE_WEIGHT, DpSgd
+from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.proposals import (
     CLASS_METRICS,
@@ -64,7 +65,7 @@ def propose_task(request: TaskRequest) -> Proposal:
 def _find_classes(y: Array, request: TaskRequest) -> tuple[str, ...]:
     """Return the classes, or none for numbers. In an array, a whole number is the position of its class."""
     has_names = y.dtype.kind in "US"
-    if request.options.learn == "numbers":
+    if parse_learned(request.options.learn) == "numbers":
         if has_names or request.classes:
             raise UsageError(
                 "--learn numbers is given with the names of classes: expected numbers in y, and no --classes"

@@ -12,6 +12,7 @@ from edgetrain.common.text.durations import describe_duration
 from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.from_options import parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.logs.files import Logs
 from edgetrain.datasets.logs.lengths import (
@@ -32,7 +33,7 @@ from edgetrain.datasets.logs.survey import (
     survey_series_clock,
 )
 from edgetrain.datasets.logs.task_files import DESCRIPTIONS, LINEAR, SMALL, write_forecast_task, write_window_task
-from edgetrain.datasets.options import DataOptions, Learned
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.proposals import (
     OF_CLIENTS,
     explain_settings,
@@ -171,7 +172,7 @@ def _survey_columns(logs: Logs | None, request: TaskRequest, public: PublicValue
     learn = "classes" if logs.label_reason else options.learn
     if is_forecast:
         learn = "numbers"
-    learned = Learned(learn).value if learn else None
+    learned = parse_learned(learn)
     if request.sample is not None:
         return survey_sample(logs, options, learned, is_forecast=is_forecast)
     return survey_tables(logs, learned, is_forecast=is_forecast)

@@ -7,9 +7,9 @@ from edgetrain.common.options import flag
 from edgetrain.common.text.brevity import condense
 from edgetrain.contracts import TaskOrigin
 from edgetrain.contracts.learners import Trees
-from edgetrain.datasets.from_options import choose_hold_out, open_named_tables
+from edgetrain.datasets.from_options import choose_hold_out, open_named_tables, parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
-from edgetrain.datasets.options import DataOptions, Learned
+from edgetrain.datasets.options import DataOptions
 from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.files import Tables
@@ -43,9 +43,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     _check_options(options, public)
     tables = request.folder.tables
     if public is None:
-        survey = survey_tables(
-            tables, None if options.learn is None else Learned(options.learn).value, has_trees=has_trees
-        )
+        survey = survey_tables(tables, parse_learned(options.learn), has_trees=has_trees)
         refine = None
     else:
         survey = describe_tables(tables, public)
@@ -62,7 +60,7 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
     options = request.options
     model, why = _choose_sample_model(request)
     has_trees = model == Trees.name
-    survey = survey_sample(tables, options, options.learn and Learned(options.learn).value, has_trees=has_trees)
+    survey = survey_sample(tables, options, parse_learned(options.learn), has_trees=has_trees)
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
     reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]

@@ -46,7 +46,7 @@ def survey_sample(
     elif isinstance(declared.get(plain(options.label_column or "")), Number):
         learned = learned or "numbers"
     survey = survey_tables(
-        tables, learned, has_trees=has_trees, is_forecast=is_forecast, declared=declared, min_classes=1
+        tables, learned, has_trees=has_trees, is_forecast=is_forecast, declared=declared, is_sample=True
     )
     bounds = public and public.find_bounds(survey.label)
     if plain(survey.label) in declared and (survey.classes or not bounds):
@@ -66,7 +66,7 @@ def survey_sample(
             f"{unused[0]} has bounds or categories, but is no input of the sample: expected one of {listed(survey.columns.names)}"
         )
     columns = Columns(*(_widen(column, survey) for column in survey.columns.columns), missing=survey.columns.missing)
-    return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=(), is_sample=True)
+    return replace(survey, columns=columns, rows=ASSUMED_ROWS, clients=ASSUMED_CLIENTS, counts=())
 
 
 def _widen(column: Column, survey: TableSurvey) -> Column:

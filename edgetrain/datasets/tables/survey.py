@@ -87,7 +87,7 @@ def survey_tables(
     has_trees: bool = False,
     is_forecast: bool = False,
     declared: Mapping[str, Column] | None = None,
-    min_classes: int = 2,
+    is_sample: bool = False,
 ) -> TableSurvey:
     """Read all tables. `learned` says whether the labels are classes or numbers. A forecast's label is also its first input.
 
@@ -115,7 +115,7 @@ def survey_tables(
                     f"--text-column {shlex.quote(labels.name)} names the label: expected another one, or --label-column"
                 )
             is_logged = _resembles_log(table.rows(slice(MAX_LOGGED_ROWS)), inputs, place)
-            surveys = [ColumnSurvey(table.names[at], at in kept, at in free) for at in inputs]
+            surveys = [ColumnSurvey(table.names[at], at in kept, at in free, is_sample) for at in inputs]
             left_out = {
                 table.describe_column(at): HAS_NO_NAME
                 for at in places
@@ -151,7 +151,7 @@ def survey_tables(
             raise DataFileInvalid(f"{labels.word}: expected a number to forecast{for_gaps()}")
         proposals = {labels.name: Number(labels.name, decimal=labels.marks.common[0]), **proposals}
     encoding = choose_encoding(labels.name, proposals, left_out, options.reading.missing, can_keep=True)
-    classes, why = infer_classes(labels, spellings, learned, min_classes)
+    classes, why = infer_classes(labels, spellings, learned, min_classes=1 if is_sample else 2)
     return TableSurvey(
         labels.name,
         why_column,
@@ -170,6 +170,7 @@ def survey_tables(
         ),
         is_divided=options.clients is not None,
         is_log=is_logged,
+        is_sample=is_sample,
         is_weighted=table.find(SAMPLE_WEIGHT) not in (None, place, *ignored),
         declared=tuple(described),
         constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in described),

@@ -145,6 +145,8 @@ class ColumnSurvey:
     name: str
     is_kept: bool = False
     is_text: bool = False
+    #: Whether the cells are only a sample, in which even measurements have few different values.
+    is_sample: bool = False
     #: Whether a table's type says that it has categories.
     is_categorical: bool = False
     #: Codes that are equal as numbers (`find_twins`), in a table without words.
@@ -218,10 +220,11 @@ class ColumnSurvey:
             return reason or clock or Number(self.name, *self.numbers.scale, gaps, "", *self.marks.common)
         if sum(len(table) for table, _ in self.dates) >= self.values:
             return self._date()
-        if count > FEW and [spread.count for spread in self.units.values()] == [self.values]:
+        if (count > FEW or self.is_sample) and [spread.count for spread in self.units.values()] == [self.values]:
             ((unit, spread),) = self.units.items()
             return clock or Number(self.name, *spread.scale, gaps, unit, *self.marks.common)
-        if count > FEW and (
+        mostly_differ = 2 * min(count, self.numbers.count) > self.values
+        if (count > FEW or (self.is_sample and mostly_differ)) and (
             words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
         ):
             raise DataFileInvalid(

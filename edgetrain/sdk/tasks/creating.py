@@ -59,7 +59,7 @@ def new_task(
     if unknown := [one for one in options if one not in DESCRIBING]:
         raise UsageError(f"{unknown[0]} is no option of a new task: expected one of {', '.join(DESCRIBING)}")
     note = choose_reporter(progress).note
-    file = choose_file(name, None if out is None else from_home(out))
+    file = choose_file(name, None if out is None else from_home(Path(out)))
     given = DataOptions(**options)
     request = TaskRequest(
         file=file.with_stem(name), folder=None, options=given, classes=parse_classes(given), model=model, say=note

@@ -108,6 +108,14 @@ def test_a_refusal_names_its_cause_and_writes_nothing(options, sentence):
     assert (done.exit_code, Path("made.py").exists()) == (2, False)
 
 
+def test_a_few_measurements_with_a_unit_or_a_stray_word_are_no_categories():
+    rows = pd.DataFrame({"load": ["1 kg", "3 kg"] * 3, "label": ["ok", "worn"] * 3})
+    (load,) = runpy.run_path(edgetrain.new_task("made", sample=rows))["columns"].columns
+    assert (load.mean, load.unit) == (2, "kg")
+    with pytest.raises(UsageError, match=r"'off'.*most are numbers"):
+        edgetrain.new_task("other", sample=rows.assign(load=["1.5", "2.5", "off", "4", "4", "7"]))
+
+
 def test_python_refuses_an_option_of_imports():
     with pytest.raises(UsageError, match="test_share is no option of a new task"):
         edgetrain.new_task("made", sample=ROWS, test_share=0.5)
