@@ -42,7 +42,8 @@ def serve_courier() -> Handler:
 
     def step(event: dict[str, Any], seconds: float) -> dict[str, Any]:
         try:
-            return courier.serve(SiteStep.model_validate(event), time.time() + seconds - 3 * LAST_SECONDS).model_dump()
+            until = time.time() + seconds - 3 * LAST_SECONDS
+            return courier.serve(SiteStep.model_validate(event), until).model_dump(mode="json")
         except TransferUnfinished:  # the state machine knows it by its name
             raise
         except ApiUnavailable as error:
