@@ -18,8 +18,10 @@ from edgetrain.sdk.wording.vocabulary import Role, choose_vocabulary
 
 #: The fields of results that have Edgetrain's sentences. Others may have users' names and texts.
 SENTENCES: Final = frozenset(
-    {"notes", "caveats", "summary", "advice", "warning", "warnings", "remarks", "reason", "not_uploaded"}
+    {"notes", "caveats", "summary", "advice", "warning", "warnings", "remarks", "reason", "why", "not_uploaded"}
 )
+#: The field with a stored record, such as one of a site's log. It is evidence, and stays as it was written.
+RECORD: Final = "record"
 #: The attribute of the functions and classes that have a boundary.
 MARK: Final = "_words_for_python"
 Public = TypeVar("Public", bound=Callable[..., Any])
@@ -125,7 +127,9 @@ class _Call:
         """Return the public attributes that change."""
         changes = {}
         for name, old in getattr(owner, "__dict__", {}).items():
-            if not name.startswith("_") and (new := self._reword_value(old, is_sentence=name in SENTENCES)) is not old:
+            if name.startswith("_") or name == RECORD:
+                continue
+            if (new := self._reword_value(old, is_sentence=name in SENTENCES)) is not old:
                 changes[name] = new
         return changes
 

@@ -51,7 +51,7 @@ def test_the_command_simulate_overrides_a_file_as_federate_does():
     ("options", "words"),
     [
         ({"round": 3}, "round is not an option of a run: did you mean rounds="),
-        ({"npz": "dir"}, r"expected data=edgetrain.DataOptions\(npz="),
+        ({"npz": "dir"}, "npz is an option of the data, not of a run: expected it in `simulate`"),
         ({"initial_seed": 1, "base_version": 1}, "initial_seed and base_version: expected one of them"),
     ],
 )
