@@ -15,8 +15,6 @@ if TYPE_CHECKING:
     import keras
 
 SIDE: Final = 448
-#: At this side, MobileNetV2's map of stride 16 has a cell for each of DINOv2's patches of 14 pixels.
-MOBILENET_SIDE: Final = SIDE * 16 // 14
 #: The blocks of DINOv2 whose outputs the head takes.
 BLOCKS: Final = (6, 9, 12)
 #: Channels of the head on the patches and on the coarser map, and on the finer one.
@@ -53,10 +51,13 @@ class Dinov2Detection(Detection):
 
         from edgetrain.tasks.pretrained import mobilenet
 
+        side = self.x.shape[0]
+        # At this side, MobileNetV2's map of stride 16 has a cell for each of DINOv2's patches of 14 pixels.
+        larger_side = side * 16 // 14
         image = layers.Input(self.x.shape)
-        enlarged = layers.Resizing(MOBILENET_SIDE, MOBILENET_SIDE, name="enlarged")(image)
-        fine, middle = mobilenet.network(MOBILENET_SIDE, wide=True)(enlarged)
-        patches = layers.Concatenate(name="joined")([*backbones.dinov2(SIDE, blocks=BLOCKS)(image), middle])
+        enlarged = layers.Resizing(larger_side, larger_side, name="enlarged")(image)
+        fine, middle = mobilenet.network(larger_side, wide=True)(enlarged)
+        patches = layers.Concatenate(name="joined")([*backbones.dinov2(side, blocks=BLOCKS)(image), middle])
         cells = add_head(round_features(patches, "patches"), round_features(fine, "fine"), len(self.labels))
         return Model(image, cells, name=f"{DINOV2}_detector")
 

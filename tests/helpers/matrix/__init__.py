@@ -1,0 +1,1 @@
+"""The matrix of inputs, models, places and protections (CONTRIBUTING.md#the-matrix)."""
