@@ -166,6 +166,10 @@ test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make
 test-grants: $(INSTALLED) ## test the removal of every grant that a run or a training needs (`make test-all` tests a sample)
 	$(BIN)/python -m pytest --capture=no tests/integration/grants tests/faults/test_training_grants.py --all-grants --timeout 3600
 
+.PHONY: test-matrix
+test-matrix: $(INSTALLED) ## train all pairs of model, target, place and protection (`make test-all` trains a sample)
+	$(BIN)/python -m pytest tests/integration/matrix --whole-matrix $(if $(SEED),--matrix-seed=$(SEED))
+
 .PHONY: test-lowest
 test-lowest: $(INSTALLED) ## install the wheel with the lowest versions that pyproject.toml allows, and test it (CI tests the newest)
 	$(BIN)/python -m pytest tests/walkthroughs/test_wheel.py --lowest-versions

@@ -17,7 +17,7 @@ def _integration(names: str) -> tuple[str, ...]:
 
 
 UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/models/runtime/native/", "tests/unit/tasks/"
-OF_SITES, OF_API, OF_CLI = _integration("sites devices"), _integration("api cloud"), _integration("cli")
+OF_SITES, OF_API, OF_CLI = _integration("sites devices matrix"), _integration("api cloud"), _integration("cli")
 MODELS = (
     *_packages("models/runtime tasks"),
     "tests/helpers/engines/",
@@ -114,7 +114,7 @@ APPLICATION = (
         "sites",
         OF_SITES,
         paths=(
-            *(*DEPLOYED, *DATA, *RESULTS, *STARTING),
+            *(*DEPLOYED, *DATA, *RESULTS, *STARTING, "tests/helpers/matrix/"),
             *_packages("clients server/api/devices sdk/sites sdk/fleet sdk/feedback federated"),
         ),
     ),

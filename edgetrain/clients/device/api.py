@@ -270,7 +270,11 @@ class DeviceApi:
 
     def site_declare(self, declaration: SiteDeclaration) -> bool:
         """Say what a run must bring. Returns False if the deployment is too old to understand it. Raises as `model` does."""
-        reply = self._call("POST", "/device/site/declaration", declaration.model_dump_json().encode(), JSON)
+        path = "/device/site/declaration"
+        reply = self._call("POST", path, declaration.model_dump_json().encode(), JSON)
+        if _problem(reply.body)[0] == "body_invalid":  # an earlier deployment may know all but this field
+            earlier = declaration.model_dump_json(exclude={"tasks": {"__all__": {"min_steps"}}})
+            reply = self._call("POST", path, earlier.encode(), JSON)
         if reply.status == 404 or _problem(reply.body)[0] == "body_invalid":
             return False
         _require_success(reply)

@@ -17,6 +17,7 @@ def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> 
             name: DeclaredTask(
                 needs_keeper=rules.mask_keeper is not None and not policy.peers,
                 min_sites=rules.min_sites if rules.min_sites > MIN_MASKED else None,
+                min_steps=rules.min_steps,
                 metrics_noise=get_metrics_noise(policy, name),
             )
             for name, rules in policy.tasks.items()

@@ -61,10 +61,12 @@ def _is_locked(handle: int) -> bool:
 
 def copy_version(models: Path, spec: TaskSpec, version: int, folder: Path) -> None:
     """Copy a version's files from the bucket `models`. A trainer needs the whole bucket, which has the files that it names."""
+    manifest = models / keys.model_file(spec.task, version, keys.MANIFEST_FILE)
     if spec.trainer is not None:
         shutil.copytree(models, folder / "models", dirs_exist_ok=True)
+        shutil.copyfile(manifest, folder / manifest.name)  # `device run --model` reads it next to the exported model
         return
-    for file in (models / keys.model_file(spec.task, version, keys.SPEC_FILE)).parent.iterdir():
+    for file in manifest.parent.iterdir():
         shutil.copyfile(file, folder / file.name)
 
 

@@ -48,9 +48,9 @@ from edgetrain.server.validation.private_learning import check_private_learning
 from edgetrain.server.validation.promotion import check_promotion, describe_comparison, find_rival
 from edgetrain.server.validation.site_needs import (
     check_min_sites,
+    check_single_step,
     list_sites_needing_noise,
     needs_of,
-    warn_of_single_step,
 )
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.server.validation.trainers import check_trainer_settings
@@ -178,7 +178,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         notes=(
             *notes,
             *_describe_protection(wanted, spec),
-            *warn_of_single_step(wanted, spec, client),
+            *check_single_step(wanted, spec, client, declared),
             *describe_comparison(compared_at, rival),
         ),
         client=client,

@@ -128,19 +128,33 @@ def check_min_sites(wanted: RunInput, declared: Declared, keeper: KeeperTerms) -
         )
 
 
-def warn_of_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings) -> tuple[str, ...]:
-    """Return a warning if sites would take one step in a round. They do not declare their `min_steps`, so the run may start."""
-    if not wanted.sites or wanted.is_evaluation or spec.learner or spec.trainer or client.full_batch:
+def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, declared: Declared) -> tuple[str, ...]:
+    """Check a run whose rounds have one step. Return a warning if some of its sites may refuse that.
+
+    Raises:
+        InvalidRunInput: too few of its sites allow it.
+    """
+    if wanted.is_evaluation or spec.learner or spec.trainer or not _has_single_step(client):
         return ()
-    if client.steps == 1:
-        option = "--steps"
-    elif client.steps is None and client.epochs == 1 and client.batch_size >= limits.WHOLE_BATCH:
-        option = "--epochs"
-    else:
+    tasks = _find_tasks(wanted, declared)
+    required = {site: task.min_steps for site, task in tasks.items() if task.min_steps is not None}
+    refusing = [site for site, steps in required.items() if steps > 1]
+    # Whole epochs also satisfy `min_examples`, which two small batches may not.
+    remedy = f"--epochs {max([2, *required.values()])}"
+    if not _has_quorum(wanted, refusing):
+        raise InvalidRunInput(
+            f"sites: {', '.join(refusing)} would refuse (examples: a round has one step, fewer than min_steps): expected {remedy}; "
+            "or an owner can set min_steps = 1, deploy or start the site again, and report that with `edgetrain site join`"
+        )
+    if all(required.get(site) == 1 for site in wanted.sites):
         return ()
-    return (
-        f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {option} 2.",
-    )
+    return (f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {remedy}.",)
+
+
+def _has_single_step(client: ClientSettings) -> bool:
+    if client.full_batch or client.steps == 1:
+        return True
+    return client.steps is None and client.epochs == 1 and client.batch_size >= limits.WHOLE_BATCH
 
 
 def _has_quorum(wanted: RunInput, refusing: Sequence[str] | set[str]) -> bool:

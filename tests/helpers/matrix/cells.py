@@ -35,16 +35,17 @@ PROTECTIONS = {
 
 @dataclass(frozen=True)
 class Cell:
-    """One combination."""
+    """One combination. `option` is what a remedy adds to its run."""
 
     kind: str
     model: str
     target: str
     place: str
     protection: str
+    option: str = ""
 
     def __str__(self) -> str:
-        return "-".join(astuple(self))
+        return "-".join(filter(None, astuple(self)))
 
     @property
     def has_noise(self) -> bool:

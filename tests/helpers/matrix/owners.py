@@ -53,7 +53,7 @@ def join_site(operator: edgetrain.Deployment, name: str, cell: Cell, task: Path,
     """Let a site on a server join with the policy that `edgetrain site new` writes. Noise for examples comes with a budget."""
     file = Path(name, "site.toml")
     budget = MAX_EXAMPLE_EPSILON if cell.protection == "example_noise" else False
-    edgetrain.new_site(operator.sites.invite(name, task=task, server=True), data, file, epsilon=budget, progress=False)
+    edgetrain.new_site(operator.sites.invite(name, task=task.stem, server=True), data, file, epsilon=budget, progress=False)
     policy = file.read_text().replace("# trainers", "trainers")
     if cell.protection == "none":
         policy = re.sub(r"(?m)^mask_keeper .*", "", policy)

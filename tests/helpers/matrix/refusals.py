@@ -3,9 +3,10 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from tests.helpers.matrix.cells import NETWORK, TRAINER, Cell
+from tests.helpers.matrix.cells import NETWORK, PROTECTIONS, TRAINER, Cell
 
 NOISE = ("example_noise", "client_noise")
+WITHOUT_DP_SGD = ("none", "masks", "client_noise")
 
 
 @dataclass(frozen=True)
@@ -21,11 +22,6 @@ class Refusal:
     where: Mapping[str, tuple[str, ...]]
     why: str
     remedies: Mapping[str, Mapping[str, str]]
-
-    @property
-    def is_of_task(self) -> bool:
-        """Whether not even the task can be made."""
-        return self.where.keys().isdisjoint({"place", "protection"})
 
     def applies_to(self, cell: Cell) -> bool:
         return all(getattr(cell, axis) in values for axis, values in self.where.items())
@@ -76,6 +72,18 @@ REFUSALS = (
         {"model": (TRAINER,), "place": ("lambda",)},
         "Functions do not run a trainer. Use any other place.",
         {"--devices": {"place": "device"}, "--sites": {"place": "site"}, "edgetrain simulate": {"place": "simulation"}},
+    ),
+    *(
+        Refusal(
+            {"kind": (kind,), "model": models, "place": ("site",), "protection": protections, "option": ("",)},
+            "By default a round has one step, which a site's new policy forbids. It works with `--epochs 2`.",
+            {"--epochs 2": {"option": "--epochs=2"}},
+        )
+        for kind, models, protections in (
+            ("images", ("efficientnet", "mobilenet", "dinov2"), WITHOUT_DP_SGD),
+            ("audio", ("small",), WITHOUT_DP_SGD),
+            ("boxes", ("mobilenet-large", "dinov2"), tuple(PROTECTIONS)),
+        )
     ),
 )
 

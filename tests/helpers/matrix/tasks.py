@@ -72,7 +72,7 @@ def write_task(cell: Cell, file: Path, data: Data) -> None:
         side = {"dinov2": 56, "centrenet": 32}.get(cell.model, 64)
         file.write_text(DETECTOR_TASK.format(base=find_detector(cell.model), name=file.stem, labels=CLASSES, side=side))
     else:
-        run_command("tasks", "new", file.stem, "--sample", data.sample, "--public", *list_task_options(cell))
+        run_command("tasks", "new", file.stem, "--out", file, "--sample", data.sample, "--public", *list_task_options(cell))
     if cell.kind == "images":
         shrink_images(file, 28 if cell.model == "dinov2" else 32)
 

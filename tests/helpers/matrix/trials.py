@@ -15,21 +15,25 @@ import edgetrain
 from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.cloud.session import DeployedApi
 from tests.helpers.matrix import checks, owners
-from tests.helpers.matrix.cells import Cell
+from tests.helpers.matrix.cells import TRAINER, Cell
 from tests.helpers.matrix.commands import Refused, run_command
 from tests.helpers.matrix.data import CLIENTS, Data, write_data
-from tests.helpers.matrix.options import list_run_options
+from tests.helpers.matrix.options import list_cell_options, list_training_options
 from tests.helpers.matrix.tasks import write_task
 
 
 class Trials:
-    """Tries cells in the working directory, and in the cloud of `EDGETRAIN_DATA_DIR`. Data and tasks are made once."""
+    """Tries cells in the working directory, and in the cloud of `EDGETRAIN_DATA_DIR`. 
+
+    Data and tasks are made once. Cells with functions have to come last, so that devices and sites train without an import.
+    """
 
     def __init__(self, api: DeployedApi, operator: edgetrain.Deployment, devices: list[Path]) -> None:
         self._api, self._operator, self._devices = api, operator, devices
         self._folder = Path.cwd()
         self._caller = api.new_client("edgetrain/predict")
         self._write_once = cache(write_data)
+        self._run_once = cache(run_command)
         self._numbers = count(1)
 
     def train(self, cell: Cell) -> None:
@@ -60,26 +64,29 @@ class Trials:
     def _simulate(self, cell: Cell, task: Path, data: Data):
         saved = self._folder / self._make_name()
         with self._prepare_run(cell) as (options, _):
-            printed = run_command("simulate", *options, "--save", saved, "--json").stdout
+            printed = run_command("simulate", *options, *list_training_options(cell), "--save", saved, "--json").stdout
         on_device = self._ask_device(task, data, "--model", saved)
         return RunDocument.model_validate_json(printed), edgetrain.predict(saved, data.new), [on_device]
 
     def _federate(self, cell: Cell, task: Path, data: Data):
         run_id = self._make_name()
         with self._prepare_run(cell) as (options, workers):
-            run_command("federate", *options, "--run-id", run_id, "--detach")
+            run_command("federate", *options, *list_training_options(cell), "--run-id", run_id, "--detach")
             run = owners.work_until_done(self._operator.run(run_id), workers).run
         version = run.model.version
-        run_command("models", "promote", task, "--version", version)
-        run_command("models", "rollout", task, version)
-        answers = self._operator.models.predict(task, data.new, version=version)
+        # A trainer's file exports the model that is served.
+        run_command("models", "promote", task if cell.model == TRAINER else task.stem, "--version", version)
+        run_command("models", "rollout", task.stem, version)
+        answers = self._operator.models.predict(task.stem, data.new, version=version)
         return run, answers, [self._ask_device(task, data), self._ask_api(task, data)]
 
     @contextmanager
     def _prepare_run(self, cell: Cell) -> Iterator[tuple[list, list[owners.Worker]]]:
         """Yield the options of the cell's run, and the owners that wait for it."""
         task, data = self._prepare_task(cell), self._prepare_data(cell)
-        options, workers = ["--task", task, *list_run_options(cell)], []
+        # With the task's name in place of its file, a run takes the program that the cloud has.
+        options = ["--task", task if cell.place == "simulation" else task.stem, *list_cell_options(cell)]
+        workers = []
         with ExitStack() as stack:
             if cell.place == "simulation":
                 options += ["--data", data.clients, "--no-baselines", "--cores", 1]
@@ -98,14 +105,16 @@ class Trials:
         return self._write_once(self._folder / "data" / cell.kind / cell.target, cell.kind, cell.target)
 
     def _prepare_task(self, cell: Cell) -> Path:
-        """Return the task's file. Functions get a separate task, so that the cloud has no data for that of devices and sites."""
+        """Return the task's file. The cloud gets its program, and only for functions also its data."""
         data = self._prepare_data(cell)
-        ending = "-imported" if cell.place == "lambda" else ""
-        file = self._folder / f"{cell.kind}-{cell.model}-{cell.target}{ending}.py"
+        file = self._folder / "tasks" / f"{cell.kind}-{cell.model}-{cell.target}.py"
         if not file.exists():
+            file.parent.mkdir(exist_ok=True)
             write_task(cell, file, data)
-            if cell.place == "lambda":
-                run_command("data", "import", "--task", file, "--data", data.clients)
+        if cell.place == "lambda":
+            self._run_once("data", "import", "--task", file, "--data", data.clients)
+        elif cell.place != "simulation":
+            self._run_once("tasks", "build", file)
         return file
 
     def _make_name(self) -> str:

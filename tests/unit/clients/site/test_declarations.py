@@ -14,6 +14,7 @@ from tests.helpers.rounds.federation import put_program
 from tests.helpers.sites.operator import Operator
 
 ROUTE = "/device/site/declaration"
+UNKNOWN_FIELD = Answer(400, {}, b'{"error":{"code":"body_invalid","message":"a field is unknown"}}')
 
 
 def declarations(operator: Operator) -> int:
@@ -22,7 +23,7 @@ def declarations(operator: Operator) -> int:
 
 def test_a_declaration_follows_the_policy_and_the_ledger_and_is_sent_once(operator: Operator) -> None:
     north = operator.sites["north"]
-    assert operator.rows.site("north").declared == SiteDeclaration(tasks={"toy": {}})
+    assert operator.rows.site("north").declared == SiteDeclaration(tasks={"toy": {"min_steps": 2}})
     north.restart()
     north.run()
     assert declarations(operator) == len(operator.sites)
@@ -40,7 +41,7 @@ def test_a_declaration_follows_the_policy_and_the_ledger_and_is_sent_once(operat
     "refusal",
     [
         Answer(404, {}, b'{"message":"Not Found"}'),
-        Answer(400, {}, b'{"error":{"code":"body_invalid","message":"a field is unknown"}}'),
+        UNKNOWN_FIELD,
     ],
 )
 def test_a_site_works_with_a_deployment_that_knows_no_declarations_and_declares_after_its_upgrade(
@@ -84,3 +85,22 @@ def test_masks_whose_quorum_the_sites_would_refuse_are_named_before_the_run(oper
     with pytest.raises(InvalidRunInput, match="expected at least 3 sites"):
         operator.begin(sites=["north", "south"])
     operator.begin(min_clients=3)
+
+
+@pytest.mark.parametrize("client", [{"steps": 1}, {"full_batch": True}])
+def test_a_single_step_that_the_sites_would_refuse_is_named_before_the_run(operator: Operator, client) -> None:
+    for name, steps in {"north": 3, "south": 1}.items():
+        operator.sites[name].allow(min_steps=steps)
+        operator.sites[name].run()
+    with pytest.raises(InvalidRunInput, match=r"north, west would refuse .* expected --epochs 3"):
+        operator.begin(min_clients=2, client=client)
+    operator.begin(min_clients=1, client=client)
+
+
+def test_a_deployment_that_knows_no_min_steps_gets_the_rest(operator: Operator, monkeypatch) -> None:
+    north, current = operator.sites["north"], operator.request
+    monkeypatch.setattr(operator, "request", lambda *sent: UNKNOWN_FIELD if "min_steps" in str(sent) else current(*sent))
+    north.allow({"max_example_epsilon": 8})
+    north.run()
+    declared = operator.rows.site("north").declared
+    assert (declared.budget.epsilon, declared.tasks["toy"].min_steps) == (8, None)

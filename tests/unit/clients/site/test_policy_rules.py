@@ -48,10 +48,12 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_a_rule_refuses_before_the_data_are_read(operator: Operator, case):
+def test_a_rule_refuses_before_the_data_are_read(operator: Operator, case, monkeypatch):
     site, task, given, code = REFUSED[case]
     north = operator.sites["north"]
     north.allow(site, **task)
+    # The site must not rely on the operator's own check.
+    monkeypatch.setattr("edgetrain.server.validation.run.check_single_step", lambda *_: ())
     operator.begin(**given)
     operator.open()
     operator.let_work("north")

@@ -7,12 +7,12 @@ import pytest
 
 from edgetrain import keys, limits
 from edgetrain.common.function_memory import FunctionMemory
-from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, TensorSpec
+from edgetrain.contracts import ClientData, ClientSettings, DataIndex, ProgramPointer, SiteDeclaration, TensorSpec
 from edgetrain.contracts.tasks import FrozenCost
 from edgetrain.errors import InvalidRunInput
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.server.validation.memory import RUNTIME_MB, estimate_frozen_memory
-from edgetrain.server.validation.site_needs import warn_of_single_step
+from edgetrain.server.validation.site_needs import check_single_step
 from edgetrain.server.validation.workload import check_comparison_time, check_run_time, count_measurable
 from edgetrain.storage.base import read_record
 from tests.helpers.fakes.programs import SPEC
@@ -106,9 +106,10 @@ def test_the_memory_covers_the_639_megabytes_that_the_dinov2_detector_has_taken(
     assert 639 <= RUNTIME_MB + added.client_mb < 800
 
 
-@pytest.mark.parametrize(("given", "option"), [({"steps": 1}, "steps"), ({"batch_size": limits.WHOLE_BATCH}, "epochs")])
-def test_a_single_step_at_sites_is_announced_with_its_remedy(given, option):
-    at_sites = parse_input({"task": "toy", "sites": ["a", "b"]})
-    assert f"--{option} 2" in warn_of_single_step(at_sites, SPEC, ClientSettings(**given))[0]
-    assert not warn_of_single_step(at_sites, SPEC, ClientSettings(**given | {option: 2}))
-    assert not warn_of_single_step(parse_input({"task": "toy"}), SPEC, ClientSettings(**given))
+@pytest.mark.parametrize("given", [{"steps": 1}, {"batch_size": limits.WHOLE_BATCH}])
+def test_a_single_step_is_announced_with_its_remedy_if_earlier_sites_have_declared_no_minimum(given):
+    at_sites, client = parse_input({"task": "toy", "sites": ["a", "b"]}), ClientSettings(**given)
+    stored = {"a": SiteDeclaration.model_validate_json('{"tasks": {"toy": {"needs_keeper": false}}}')}
+    assert "--epochs 2" in check_single_step(at_sites, SPEC, client, stored)[0]
+    assert not check_single_step(at_sites, SPEC, client.changed({"epochs": 2}), stored)
+    assert not check_single_step(parse_input({"task": "toy"}), SPEC, client, {})
