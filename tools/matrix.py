@@ -42,4 +42,5 @@ def _describe_places(cells: Sequence[Cell]) -> str:
     refused = {cell.place: NOTES.index(refusal.why) + 1 for cell in cells if (refusal := find_refusal(cell))}
     if len(refused) == len(PLACES):
         return f"no ({min(refused.values())})"
-    return "; ".join(["yes", *(f"{PLACE_WORDS[place]} see ({note})" for place, note in refused.items())])
+    works = "runs" if cells[0].needs_many_clients else "yes"
+    return "; ".join([works, *(f"{PLACE_WORDS[place]} see ({note})" for place, note in refused.items())])

@@ -51,6 +51,11 @@ class Cell:
     def has_noise(self) -> bool:
         return self.protection.endswith("_noise")
 
+    @property
+    def needs_many_clients(self) -> bool:
+        """Whether the least noise that a run may have drowns the updates of two clients. Such a cell has to run, but not to learn."""
+        return self.kind == "boxes" and self.protection == "client_noise"
+
 
 def list_cells() -> list[Cell]:
     """Return every combination. No option asks a detector for numbers."""

@@ -41,11 +41,11 @@ def check_learned(cell: Cell, answers: Predictions, truth: np.ndarray) -> None:
 
 
 def is_found(objects, truth: np.ndarray) -> bool:
-    """Return whether an image's best object has the right class and place."""
+    """Return whether an image's best object is in the right place."""
     if not objects:
         return False
-    label, _, *box = objects[0].row()
-    return label == truth[0] and overlaps(np.array([box]), truth[None, 1:]).item() >= 0.5
+    _, _, *box = objects[0].row()
+    return overlaps(np.array([box]), truth[None]).item() >= 0.5
 
 
 def check_same_answers(cell: Cell, documents: list[dict], expected: Predictions) -> None:

@@ -39,7 +39,9 @@ def choose_sample(seed: int) -> list[Cell]:
     light = [cell for cell in working if cell.kind != "boxes" and cell.model not in BACKBONES]
     while True:
         sample = [rng.choice([cell for cell in light if cell.place == place]) for place in PLACES]
-        kinds, protections, targets = ({getattr(cell, axis) for cell in sample} for axis in ("kind", "protection", "target"))
+        kinds, protections, targets = (
+            {getattr(cell, axis) for cell in sample} for axis in ("kind", "protection", "target")
+        )
         if len(kinds) == len(protections) == len(sample) and targets == set(TARGETS):
             return sample
 

@@ -14,6 +14,7 @@ from tests.helpers.meters import make_meter
 from tests.helpers.sounds import make_whistle, save_sound
 
 CLASSES = ("low", "up")
+OBJECT = "square"
 CLIENTS = ("north", "south")
 #: Of a client. Without its test examples, a site still has as many as a new policy requires.
 EXAMPLES = 80
@@ -71,14 +72,6 @@ def make_class_folders(folder, count):
     return [folder / name / f"{number:03}" for name in CLASSES for number in range(count // 2)]
 
 
-def draw_square(rng, channel):
-    """Return an image with a square in one colour, and the square's left and top."""
-    pixels = rng.integers(0, 30, (SIDE, SIDE, 3), np.uint8)
-    left, top = rng.integers(0, SIDE - SQUARE, 2)
-    pixels[top : top + SQUARE, left : left + SQUARE, channel] = 255
-    return Image.fromarray(pixels), left, top
-
-
 def write_images(folder, rng, count, target):
     """Write stripes whose colour and direction show the class."""
     paths = make_class_folders(folder, count)
@@ -100,15 +93,17 @@ def write_sounds(folder, rng, count, target):
 
 
 def write_boxes(folder, rng, count, target):
-    """Write squares in YOLO's format. An answer has the class's number and the corners."""
-    (folder / "classes.txt").write_text("\n".join(CLASSES))
+    """Write images with one bright square each, in YOLO's format. An answer has the corners."""
+    (folder / "classes.txt").write_text(OBJECT)
     answers, size = [], SQUARE / SIDE
     for number in range(count):
-        image, left, top = draw_square(rng, number % 2)
+        pixels = rng.integers(0, 8, (SIDE, SIDE, 3), np.uint8)
+        left, top = rng.integers(0, SIDE - SQUARE, 2)
+        pixels[top : top + SQUARE, left : left + SQUARE] = 255
+        Image.fromarray(pixels).save(folder / f"{number:03}.png")
         x, y = left / SIDE, top / SIDE
-        image.save(folder / f"{number:03}.png")
-        (folder / f"{number:03}.txt").write_text(f"{number % 2} {x + size / 2} {y + size / 2} {size} {size}")
-        answers.append((number % 2, x, y, x + size, y + size))
+        (folder / f"{number:03}.txt").write_text(f"0 {x + size / 2} {y + size / 2} {size} {size}")
+        answers.append((x, y, x + size, y + size))
     return np.array(answers)
 
 

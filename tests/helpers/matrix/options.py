@@ -12,7 +12,7 @@ def list_cell_options(cell: Cell) -> list[str]:
     if cell.has_noise:
         options.append(str(EPSILON))
     if cell.protection == "client_noise":
-        options += ["--privacy-clip-norm", "0.5"]
+        options += ["--privacy-clip-norm", "0.1" if is_deep(cell) else "0.5"]
     return options + cell.option.split()
 
 
@@ -22,12 +22,27 @@ def list_training_options(cell: Cell) -> list[str]:
 
 
 def choose_training(cell: Cell) -> str:
+    if cell.kind == "boxes":
+        return choose_detector_training(cell)
     if cell.protection == "example_noise":
-        return "--rounds 6"
+        has_large_steps = (cell.model, cell.target) == ("linear", "numbers")
+        return "--rounds 5 --server-learning-rate 0.002" if has_large_steps else "--rounds 5"
+    if cell.kind == "arrays":
+        return "--rounds 4 --epochs 10"
     if cell.protection == "client_noise":
-        return "--rounds 4"
-    if cell.model in {"linear", "whisper"}:
-        return ""
-    if cell.model == "trees":
-        return "--rounds 3"
-    return "--rounds 2"
+        # Adam spreads a clipped update over all weights, where the noise drowns it.
+        return "--rounds 4 --optimizer sgd --learning-rate 0.01" if is_deep(cell) else "--rounds 4"
+    return {"linear": "", "whisper": "", "trees": "--rounds 3"}.get(cell.model, "--rounds 2")
+
+
+def choose_detector_training(cell: Cell) -> str:
+    """Return options for local epochs. The defaults of the larger detectors need hundreds of rounds."""
+    rounds = {"example_noise": 4, "client_noise": 1}.get(cell.protection, 2)
+    if cell.model in {"centrenet", "mobilenet"}:
+        return f"--rounds {rounds} --epochs 5"
+    return f"--rounds {rounds} --epochs 2 --strategy fedavg --optimizer adam --learning-rate 0.0005"
+
+
+def is_deep(cell: Cell) -> bool:
+    """Return whether the model trains thousands of weights in several layers, so that it bears less noise."""
+    return cell.kind == "boxes" or (cell.model == "small" and cell.kind != "audio")

@@ -44,7 +44,9 @@ def open_devices(stack: ExitStack, devices: Sequence[Path], cell: Cell, task: Pa
     terms = terms_of_options(task.stem, codes=(code_of(task).sha256,) if cell.model == TRAINER else ())
     settings = {"api": None, "only_when": (), "terms": terms, "cores": 1, "tell": require_success, "say": print}
     return [
-        stack.enter_context(open_participant(device, task.stem, data.clients / client, http=UrllibHttp(), **settings)).once
+        stack.enter_context(
+            open_participant(device, task.stem, data.clients / client, http=UrllibHttp(), **settings)
+        ).once
         for device, client in zip(devices, CLIENTS, strict=True)
     ]
 
@@ -53,7 +55,9 @@ def join_site(operator: edgetrain.Deployment, name: str, cell: Cell, task: Path,
     """Let a site on a server join with the policy that `edgetrain site new` writes. Noise for examples comes with a budget."""
     file = Path(name, "site.toml")
     budget = MAX_EXAMPLE_EPSILON if cell.protection == "example_noise" else False
-    edgetrain.new_site(operator.sites.invite(name, task=task.stem, server=True), data, file, epsilon=budget, progress=False)
+    edgetrain.new_site(
+        operator.sites.invite(name, task=task.stem, server=True), data, file, epsilon=budget, progress=False
+    )
     policy = file.read_text().replace("# trainers", "trainers")
     if cell.protection == "none":
         policy = re.sub(r"(?m)^mask_keeper .*", "", policy)

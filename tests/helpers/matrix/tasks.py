@@ -6,7 +6,7 @@ from pathlib import Path
 from edgetrain.tasks.registry import get_task
 from tests.helpers.matrix.cells import KERAS, NETWORK, Cell
 from tests.helpers.matrix.commands import run_command
-from tests.helpers.matrix.data import CLASSES, Data
+from tests.helpers.matrix.data import CLASSES, OBJECT, Data
 
 KIND_OPTIONS = {
     "tables": "--label-column label",
@@ -64,15 +64,24 @@ def list_task_options(cell: Cell) -> list[str]:
     return options
 
 
+def list_data_options(cell: Cell, data: Data) -> list:
+    """Return the options that read all clients' data. Without --classes, a detector would take its classes from them."""
+    return ["--data", data.clients, *(["--classes", OBJECT] if cell.kind == "boxes" else [])]
+
+
 def write_task(cell: Cell, file: Path, data: Data) -> None:
     """Write a task that takes nothing from the clients' data."""
     if cell.kind == "arrays":
         file.write_text(HEADS[cell.target] + (KERAS_TASK if cell.model == KERAS else TRAINER_TASK))
     elif cell.kind == "boxes":
         side = {"dinov2": 56, "centrenet": 32}.get(cell.model, 64)
-        file.write_text(DETECTOR_TASK.format(base=find_detector(cell.model), name=file.stem, labels=CLASSES, side=side))
+        file.write_text(
+            DETECTOR_TASK.format(base=find_detector(cell.model), name=file.stem, labels=(OBJECT,), side=side)
+        )
     else:
-        run_command("tasks", "new", file.stem, "--out", file, "--sample", data.sample, "--public", *list_task_options(cell))
+        run_command(
+            "tasks", "new", file.stem, "--out", file, "--sample", data.sample, "--public", *list_task_options(cell)
+        )
     if cell.kind == "images":
         shrink_images(file, 28 if cell.model == "dinov2" else 32)
 

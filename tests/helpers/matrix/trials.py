@@ -19,11 +19,11 @@ from tests.helpers.matrix.cells import TRAINER, Cell
 from tests.helpers.matrix.commands import Refused, run_command
 from tests.helpers.matrix.data import CLIENTS, Data, write_data
 from tests.helpers.matrix.options import list_cell_options, list_training_options
-from tests.helpers.matrix.tasks import write_task
+from tests.helpers.matrix.tasks import list_data_options, write_task
 
 
 class Trials:
-    """Tries cells in the working directory, and in the cloud of `EDGETRAIN_DATA_DIR`. 
+    """Tries cells in the working directory, and in the cloud of `EDGETRAIN_DATA_DIR`.
 
     Data and tasks are made once. Cells with functions have to come last, so that devices and sites train without an import.
     """
@@ -42,7 +42,8 @@ class Trials:
         train = self._simulate if cell.place == "simulation" else self._federate
         run, answers, served = train(cell, self._prepare_task(cell), data)
         checks.check_run(cell, run)
-        checks.check_learned(cell, answers, data.truth)
+        if not cell.needs_many_clients:
+            checks.check_learned(cell, answers, data.truth)
         for documents in served:
             checks.check_same_answers(cell, documents, answers)
 
@@ -89,7 +90,7 @@ class Trials:
         workers = []
         with ExitStack() as stack:
             if cell.place == "simulation":
-                options += ["--data", data.clients, "--no-baselines", "--cores", 1]
+                options += [*list_data_options(cell, data), "--no-baselines", "--cores", 1]
             elif cell.place == "device":
                 options += ["--devices", len(CLIENTS)]
                 workers = owners.open_devices(stack, self._devices, cell, task, data)
@@ -112,7 +113,7 @@ class Trials:
             file.parent.mkdir(exist_ok=True)
             write_task(cell, file, data)
         if cell.place == "lambda":
-            self._run_once("data", "import", "--task", file, "--data", data.clients)
+            self._run_once("data", "import", "--task", file, *list_data_options(cell, data))
         elif cell.place != "simulation":
             self._run_once("tasks", "build", file)
         return file

@@ -13,7 +13,9 @@ pytestmark = pytest.mark.slow
 
 def pytest_generate_tests(metafunc):
     options = metafunc.config.option
-    metafunc.parametrize(("cell", "expected"), assign_checks(options.matrix_seed, is_whole=options.whole_matrix), ids=str)
+    metafunc.parametrize(
+        ("cell", "expected"), assign_checks(options.matrix_seed, is_whole=options.whole_matrix), ids=str
+    )
 
 
 @pytest.fixture(scope="module")

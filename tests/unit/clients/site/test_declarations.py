@@ -99,7 +99,9 @@ def test_a_single_step_that_the_sites_would_refuse_is_named_before_the_run(opera
 
 def test_a_deployment_that_knows_no_min_steps_gets_the_rest(operator: Operator, monkeypatch) -> None:
     north, current = operator.sites["north"], operator.request
-    monkeypatch.setattr(operator, "request", lambda *sent: UNKNOWN_FIELD if "min_steps" in str(sent) else current(*sent))
+    monkeypatch.setattr(
+        operator, "request", lambda *sent: UNKNOWN_FIELD if "min_steps" in str(sent) else current(*sent)
+    )
     north.allow({"max_example_epsilon": 8})
     north.run()
     declared = operator.rows.site("north").declared
