@@ -20,7 +20,8 @@ from tests.helpers.matrix.data import CLIENTS, Data
 
 #: Asks for work once, and does it.
 Worker = Callable[[], None]
-PAUSE_SECONDS = 0.5
+#: Each request for work invokes a function, so shorter pauses take much processor time.
+PAUSE_SECONDS = 1.5
 
 
 @contextmanager

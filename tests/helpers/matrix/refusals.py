@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from tests.helpers.matrix.cells import NETWORK, PROTECTIONS, TRAINER, Cell
+from tests.helpers.matrix.cells import NETWORK, TRAINER, Cell
 
 NOISE = ("example_noise", "client_noise")
-WITHOUT_DP_SGD = ("none", "masks", "client_noise")
 
 
 @dataclass(frozen=True)
@@ -75,14 +74,14 @@ REFUSALS = (
     ),
     *(
         Refusal(
-            {"kind": (kind,), "model": models, "place": ("site",), "protection": protections, "option": ("",)},
+            {"kind": (kind,), "model": models, "place": ("site",), "option": ("",)},
             "By default a round has one step, which a site's new policy forbids. It works with `--epochs 2`.",
             {"--epochs 2": {"option": "--epochs=2"}},
         )
-        for kind, models, protections in (
-            ("images", ("efficientnet", "mobilenet", "dinov2"), WITHOUT_DP_SGD),
-            ("audio", ("small",), WITHOUT_DP_SGD),
-            ("boxes", ("mobilenet-large", "dinov2"), tuple(PROTECTIONS)),
+        for kind, models in (
+            ("images", ("efficientnet", "mobilenet", "dinov2")),
+            ("audio", ("small",)),
+            ("boxes", ("mobilenet-large", "dinov2")),
         )
     ),
 )

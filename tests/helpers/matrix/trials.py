@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 import edgetrain
+from edgetrain.errors import RunNotFound
 from edgetrain.sdk.runs.documents import RunDocument
 from tests.helpers.cloud.session import DeployedApi
 from tests.helpers.matrix import checks, owners
@@ -19,7 +20,10 @@ from tests.helpers.matrix.cells import TRAINER, Cell
 from tests.helpers.matrix.commands import Refused, run_command
 from tests.helpers.matrix.data import CLIENTS, Data, write_data
 from tests.helpers.matrix.options import list_cell_options, list_training_options
-from tests.helpers.matrix.tasks import list_data_options, write_task
+from tests.helpers.matrix.tasks import list_build_options, list_data_options, write_task
+
+#: The API takes no more for its largest models.
+MAX_REQUEST_FILES = 4
 
 
 class Trials:
@@ -55,10 +59,11 @@ class Trials:
     def read_refusal(self, cell: Cell) -> str:
         """Return the message that refuses the cell, after checking that no run has begun."""
         name = self._make_name()
-        command = ("simulate", "--out", name) if cell.place == "simulation" else ("federate", "--detach")
+        command = ("simulate", "--out", name) if cell.place == "simulation" else ("federate",)
         with pytest.raises(Refused) as refused, self._prepare_run(cell) as (options, _):
             run_command(*command, "--run-id", name, *options)
-        assert self._api.cloud.federation.state_table.run(name) is None
+        with pytest.raises(RunNotFound):
+            self._api.cloud.federation.state_table.run(name)
         assert not any(Path(name).rglob("rounds"))
         return str(refused.value)
 
@@ -115,7 +120,7 @@ class Trials:
         if cell.place == "lambda":
             self._run_once("data", "import", "--task", file, *list_data_options(cell, data))
         elif cell.place != "simulation":
-            self._run_once("tasks", "build", file)
+            self._run_once("tasks", "build", file, *list_build_options(cell))
         return file
 
     def _make_name(self) -> str:
@@ -126,7 +131,12 @@ class Trials:
         return [json.loads(line) for line in run_command(*command, *options).stdout.splitlines()]
 
     def _ask_api(self, task: Path, data: Data) -> list[dict]:
-        media_type, body = encode_request(sorted(data.new.rglob("*.*")))
+        files = sorted(data.new.rglob("*.*"))
+        batches = [files[at : at + MAX_REQUEST_FILES] for at in range(0, len(files), MAX_REQUEST_FILES)]
+        return [answer for batch in batches for answer in self._post_files(task, batch)]
+
+    def _post_files(self, task: Path, files: list[Path]) -> list[dict]:
+        media_type, body = encode_request(files)
         headers = {"Authorization": f"Bearer {self._api.token_of(self._caller)}", "Content-Type": media_type}
         reply = self._api.request("POST", f"/predictions?task={task.stem}", data=body, headers=headers)
         assert reply.status_code == 200, reply.text
