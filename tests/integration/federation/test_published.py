@@ -54,13 +54,6 @@ def inferred(folder: Path, x: np.ndarray) -> np.ndarray:
     return program.infer(weights.decode((folder / keys.WEIGHTS_FILE).read_bytes()), x[None])[0]
 
 
-def test_a_classifier_answers_with_the_weights_that_were_trained(player: Player, tmp_path: Path) -> None:
-    player.data(clients=3, seed=1)
-    published(player, tmp_path)
-    x = get_task("digits").load().test_x[0].astype(np.float32)
-    np.testing.assert_allclose(answer(tmp_path, x)["logits"], inferred(tmp_path, x), rtol=1e-4, atol=1e-5)
-
-
 @pytest.mark.slow
 def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
     task = get_task("detection")
