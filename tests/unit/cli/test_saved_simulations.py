@@ -76,6 +76,7 @@ def test_a_trainers_next_command_measures_it(edgetrain_):
     first = edgetrain_(*shlex.split("simulate --task mean.py --data data --rounds 1 --cores 1 --save 'my model'"))
     second = edgetrain_(*read_next(first.stderr, NEW_DATA="data/north"))
     assert (second.code, "loss" in second.stdout) == (0, True), second.stderr
+    assert Path("my model/manifest.json").is_file(), "`device run --model` needs it"
 
 
 @pytest.mark.slow
