@@ -1,7 +1,8 @@
 """Describe an option once, for Python and for the command line: as `Annotated[TYPE, Option(...)]`."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from difflib import get_close_matches
 from typing import get_args
 
 
@@ -36,3 +37,9 @@ def flag(name: str) -> str:
 def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
     """Return the values of an option that can be repeated."""
     return () if given is None else tuple(map(str, given)) if isinstance(given, list | tuple) else (str(given),)
+
+
+def suggest_keyword(name: str, known: Collection[str]) -> str | None:
+    """Return a question with the known keyword that a program may have meant, such as `label_column` for `label`."""
+    near = get_close_matches(f"{name}_column" if f"{name}_column" in known else name, known, n=1)
+    return f"did you mean {near[0]}=?" if near else None

@@ -12,6 +12,7 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.errors import UsageError
 from edgetrain.inputs.images.spec import is_like_image
+from edgetrain.inputs.tables.cells import is_number
 from edgetrain.inputs.tables.columns import TREND, Category, Column, Date, Text, describe_column
 from edgetrain.inputs.tables.dates import START
 from edgetrain.inputs.tables.survey import HAS_NO_NAME, Spread, explain_left_out
@@ -222,7 +223,7 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     label, content = f"The label column is {survey.label}", f"It contains {what}, because {survey.why}"
     if survey.why_column:
         label += f" ({survey.why_column}; use --label-column to change it)"
-    if can_learn:
+    if can_learn and all(map(is_number, survey.classes)):
         content += f" (use --learn {other} to change it)"
     reasons = [f"{label}.", f"{content}."]
     if has_rare_classes(survey):

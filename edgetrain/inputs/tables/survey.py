@@ -58,6 +58,10 @@ ROUNDING: Final = 1e-20
 DIGITS: Final = 3
 MIN_BUCKETS: Final = 256
 IS_TEXT: Final = "it looks like free text"
+#: A duration as pandas and Python write it.
+DURATION: Final = re.compile(r"-?\d+ days?(,? \+?\d+:\d\d:[\d.]+)?")
+HAS_DURATIONS: Final = "it has durations: convert them to numbers, in pandas with .dt.total_seconds()"
+MOSTLY_DIFFERENT: Final = "most of its values in the sample differ, as ids do"
 IS_EMPTY: Final = "it is empty"
 HAS_NO_NAME: Final = "it has no name"
 TOO_MANY_VALUES: Final = f"it has more than {REMEMBERED:,} different values"
@@ -67,7 +71,9 @@ def explain_left_out(name: str, reason: str) -> str:
     """Return why a column is no input, with the option that makes it one, if there is any."""
     if reason in (IS_TEXT, TOO_MANY_VALUES):
         return f"{reason} (use --text-column {shlex.quote(name)} to learn from its words)"
-    return reason if reason in (IS_EMPTY, HAS_NO_NAME) else f"{reason} (use --keep-column to change it)"
+    if reason == MOSTLY_DIFFERENT:
+        return f"{reason} (if they are categories, name all with --categories, or use --keep-column)"
+    return reason if reason in (IS_EMPTY, HAS_NO_NAME, HAS_DURATIONS) else f"{reason} (use --keep-column to change it)"
 
 
 def choose_buckets(cells: int) -> int:
@@ -258,11 +264,11 @@ class ColumnSurvey:
         different = count if count <= REMEMBERED else self.different
         is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
         if (is_free or count > MAX_CATEGORIES) and not self.is_kept and are_sentences(self.texts):
-            return IS_TEXT
+            return HAS_DURATIONS if all(map(DURATION.fullmatch, self.texts.values())) else IS_TEXT
         if count > REMEMBERED:
             return TOO_MANY_VALUES
         if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
-            return "it has ids or free text"
+            return MOSTLY_DIFFERENT if self.is_sample and is_free else "it has ids or free text"
         if count > max_categories and not self.is_kept:
             return f"it has more than {max_categories:,} categories"
         are_numbers = self.numbers.count == self.values

@@ -3,10 +3,10 @@
 import os
 from collections.abc import Mapping
 from dataclasses import replace
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
+from edgetrain.common.options import suggest_keyword
 from edgetrain.datasets.options import DATA_OPTIONS, DataOptions, check_pairs, list_combinable
 from edgetrain.errors import UsageError
 
@@ -18,8 +18,7 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
         UsageError: a keyword is not a data option, or the data are named twice.
     """
     for name in keywords.keys() - {*DATA_OPTIONS}:
-        near = get_close_matches(name, DATA_OPTIONS, n=1)
-        hint = f"did you mean {near[0]}=?" if near else "expected those of edgetrain.DataOptions"
+        hint = suggest_keyword(name, DATA_OPTIONS) or "expected those of edgetrain.DataOptions"
         raise UsageError(f"{name} is not an option of the data: {hint}")
     options = DataOptions()
     if isinstance(data, DataOptions):

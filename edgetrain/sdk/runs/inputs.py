@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from copy import deepcopy
 from dataclasses import dataclass
-from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from edgetrain.common.options import suggest_keyword
 from edgetrain.common.text.json_files import name_of, read_json
 from edgetrain.common.text.values import number_of, share_of
 from edgetrain.datasets.options import DATA_OPTIONS
@@ -112,8 +112,8 @@ def _check_names(options: Mapping[str, Any]) -> None:
             raise InvalidRunInput(
                 f"{name} is an option of the data, not of a run: expected it in `simulate` or `import_data`"
             )
-        near = get_close_matches(name, [*RunOptions.__annotations__, *DATA_OPTIONS], n=1)
-        hint = f"did you mean {near[0]}=?" if near else "expected options such as rounds=10, epochs=2"
+        known = [*RunOptions.__annotations__, *DATA_OPTIONS]
+        hint = suggest_keyword(name, known) or "expected options such as rounds=10, epochs=2"
         raise InvalidRunInput(f"{name} is not an option of a run: {hint} (docs/python.md#run-options)")
 
 

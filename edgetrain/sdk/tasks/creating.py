@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from edgetrain.common.options import flag
+from edgetrain.common.options import flag, suggest_keyword
 from edgetrain.common.reporter import Reporter, choose_reporter
 from edgetrain.common.text.option_groups import DESCRIBING, NEEDING_SAMPLE
 from edgetrain.common.text.paths import from_home
@@ -57,7 +57,8 @@ def new_task(
         >>> edgetrain.new_task("pumps", sample="pump.csv", label_column="state")  # doctest: +SKIP
     """
     if unknown := [one for one in options if one not in DESCRIBING]:
-        raise UsageError(f"{unknown[0]} is no option of a new task: expected one of {', '.join(DESCRIBING)}")
+        hint = suggest_keyword(unknown[0], DESCRIBING) or f"expected one of {', '.join(DESCRIBING)}"
+        raise UsageError(f"{unknown[0]} is no option of a new task: {hint}")
     note = choose_reporter(progress).note
     file = choose_file(name, None if out is None else from_home(Path(out)))
     given = DataOptions(**options)

@@ -14,14 +14,10 @@ def advise_network(spec: TaskSpec) -> str:
     if is_forecast(spec):
         return "train without noise, which forecasts do not offer; --secure-aggregation hides each client's sums"
     if spec.is_standalone:
-        command = f"`edgetrain tasks new {name} --label-column NAME --classes A,B --bounds COLUMN=LOW:HIGH`"
-        if spec.kind == "regression":
-            command = (
-                f"`edgetrain tasks new {name} --label-column NAME --bounds NAME=LOW:HIGH --bounds COLUMN=LOW:HIGH`"
-            )
+        command = f"`edgetrain tasks new {name} --sample FILE --label-column NAME --public`"
         return (
-            f"train a network: {command} writes one from public values, and a run with `--task {name}.py --example-epsilon 3` "
-            "and without --model trains it (docs/privacy.md#public-values)"
+            f"train a network: {command} writes one from a few public or made-up rows, and a run with "
+            f"`--task {name}.py --example-epsilon 3` and without --model trains it (docs/privacy.md#public-values)"
         )
     return (
         "protect single examples with `--example-epsilon 3`, which trains the layer by DP-SGD. To protect whole clients, remove "

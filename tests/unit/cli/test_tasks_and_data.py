@@ -145,7 +145,7 @@ def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
     assert outcome.document["examples_per_label"].keys() == {"flint", "marble"}
     for result in (
         "The label column is sort",
-        "It contains 2 classes, because it has words (use --learn numbers",
+        "It contains 2 classes, because it has words.",
         "def model():",
     ):
         assert result in outcome.stderr

@@ -119,6 +119,16 @@ def test_a_few_measurements_with_a_unit_or_a_stray_word_are_no_categories():
 def test_python_refuses_an_option_of_imports():
     with pytest.raises(UsageError, match="test_share is no option of a new task"):
         edgetrain.new_task("made", sample=ROWS, test_share=0.5)
+    with pytest.raises(UsageError, match="did you mean label_column="):
+        edgetrain.new_task("made", sample=ROWS, label="hall")
+
+
+def test_columns_that_are_left_out_get_a_remedy_that_suits_them():
+    trips = pd.to_timedelta(np.arange(12) * 97, unit="s")
+    ROWS.assign(trip=trips, zone=[*"abcdefghijkl"]).to_csv("rows.csv", index=False)
+    _, said = generate("--sample rows.csv")
+    assert "trip is left out, because it has durations" in said
+    assert "zone is left out, because most of its values in the sample differ" in said
 
 
 def test_arrays_are_scaled_by_channel():

@@ -10,7 +10,11 @@ const [DEVIATIONS, DEVIATIONS_WITHOUT_RANGE, USUAL_DEVIATIONS] = [6, 10, 3];
 const MAX_NOTES = 10;
 const MAX_MAGNITUDE_FACTOR = 3;
 const FAR = "far outside the training data";
-const NOTE = new RegExp(`^(.* is ${FAR} \\([^)]*\\)): .*?(?:(?:row|instance) (\\d+))?(?: and ([\\d,]+) more)?$`, "s");
+const UNUSUAL = "far outside the task's usual values";
+const NOTE = new RegExp(
+  `^(.* is (?:${FAR}|${UNUSUAL}) \\([^)]*\\)): .*?(?:(?:row|instance) (\\d+))?(?: and ([\\d,]+) more)?$`,
+  "s",
+);
 
 const Histogram = record({
   subject: anyText,
@@ -130,7 +134,7 @@ function buildFence(
   const mayBeFlag = mean >= 0 && mean <= 1 && 4 * (deviation ?? 0) ** 2 >= mean * (1 - mean);
   const enclose = (low: number, high: number, range: string) => (value: number) =>
     (value < low || value > high) && !(mayBeFlag && (value === 0 || value === 1))
-      ? `${name} is ${FAR} (${range})`
+      ? `${name} is ${known ? FAR : UNUSUAL} (${range})`
       : null;
   if (known !== undefined) {
     const [low = 0, high = 0] = known;
