@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 LINES_BESIDE = 8
 #: The different reasons for refused updates and missing metrics that are shown without `--verbose`.
 MAX_CAUSES = 10
+#: Without a terminal, the first round that waits so many seconds for devices or sites gets a note.
+LONG_WAIT_SECONDS = 60
 
 
 def follow_started(run: "Run", *, as_json: bool) -> None:
@@ -70,7 +72,15 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
         return
     console.result(closing_words(document))
     note_privacy(document)
-    for remark in filter(None, (measured_words(document), few_devices(document))):
+    for remark in filter(
+        None,
+        (
+            measured_words(document),
+            advise_measuring(document),
+            few_devices(document),
+            describe_capped_updates(document),
+        ),
+    ):
         console.note(remark)
     model = document.model
     note_verdict(model.verdict)
@@ -112,6 +122,7 @@ def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress
     from edgetrain.federated.refusal_groups import group_by_cause
 
     printed, last, said = 0, None, set[str]()
+    has_noted_wait = False
     for look in looks:
         for round_ in look.done[printed:]:
             if shows_round(round_.round, look.rounds):
@@ -121,10 +132,24 @@ def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress
                 is_new = cause not in said
                 said.add(cause)
                 console.note(note if is_new and len(said) <= MAX_CAUSES else Detail(note))
+        if not has_noted_wait and (wait := describe_long_wait(look)):
+            console.note(wait)
+            has_noted_wait = True
         printed, last = len(look.done), look
     if len(said) > MAX_CAUSES and not console.IS_VERBOSE.get():
         console.note(f"--verbose and the report have {len(said) - MAX_CAUSES:,} more remarks on rounds.")
     return _known(last)
+
+
+def describe_long_wait(look: "RunProgress") -> str | None:
+    """Return a sentence if the current round has been waiting long for devices or sites."""
+    live = look.live
+    if live is None or not look.devices or look.seconds < LONG_WAIT_SECONDS:
+        return None
+    wanted = live.functions + look.devices
+    if len(live.receipts) + len(live.refused) >= wanted:
+        return None
+    return f"Round {live.number} has {len(live.receipts)} of {wanted} updates, and waits for the others (at most --device-wait)."
 
 
 def shows_round(number: int, rounds: int | None) -> bool:
@@ -321,6 +346,27 @@ def few_devices(document: "RunDocument") -> str | None:
         f"Fewer devices came than wanted in {len(short)} of {len(came)} rounds: {came[worst.round]} of {worst.devices_wanted} in round "
         f"{worst.round}. With --min-devices, such a round ends the run."
     )
+
+
+def advise_measuring(document: "RunDocument") -> str | None:
+    """Return how to measure the model of a private run on devices, if it has no metrics."""
+    given, model = document.input, document.model
+    is_private = given.privacy is not None or given.example_privacy is not None
+    if model.metrics or given.sites or not (given.devices and is_private):
+        return None
+    return (
+        "A private run asks devices for no metrics. Measure the model on labelled files that you may see: "
+        f"`edgetrain evaluate {model.task} --version {model.version} --data DIR`."
+    )
+
+
+def describe_capped_updates(document: "RunDocument") -> str | None:
+    """Return a sentence if a device of the last round has reached the limit on the examples that count."""
+    most = document.input.max_device_examples
+    updates = document.rounds[-1].updates if document.rounds else ()
+    if not any(update.kind == "device" and update.num_examples == most for update in updates):
+        return None
+    return f"A device counts for at most {most:,} examples (use --max-device-examples to change it)."
 
 
 def spent_privacy(document: "RunDocument") -> str | None:

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
 from edgetrain.common.text.figures import counted
+from edgetrain.common.text.printable import shortened
 from edgetrain.server.reports import numbers
 
 if TYPE_CHECKING:
@@ -39,7 +40,7 @@ def show_check(checked: "SiteCheckDocument") -> None:
         if task.program is not None:
             console.note(f"The {'check is' if task.examples is None else 'data were read'} for program {task.program}.")
         for note in task.notes:
-            console.note(f"{note.removesuffix('.')}.")
+            console.note(f"{shortened(note).removesuffix('.')}.")
     cores = "all cores of its instance" if checked.cores is None else counted(checked.cores, "core")
     console.note(f"The site works on {cores}.")
 

@@ -7,7 +7,7 @@ from inspect import Parameter
 from typing import Any, Final, Literal, get_args, get_origin
 
 from edgetrain.common.options import flag, option_of
-from edgetrain.datasets.options import DataOptions
+from edgetrain.datasets.options import PREDICTING, DataOptions
 from edgetrain.server.validation.run_options import RunOptions
 
 #: Whose program has made a call. The commands of other people stay commands.
@@ -109,6 +109,8 @@ def choose_vocabulary(role: Role, parameters: Mapping[str, Parameter]) -> Vocabu
     own |= {option: keyword for option, keyword in RENAMED.items() if keyword.name in parameters}
     for name, parameter in parameters.items():
         own[flag(name)] = Keyword(name, "True" if isinstance(parameter.default, bool) else None)
+    if role == "device" and "options" in parameters:  # those of a prediction
+        own |= {option: keyword for option, keyword in _list_operators_keywords().items() if keyword.name in PREDICTING}
     return Vocabulary(_list_operators_keywords() if role == "operator" else {}, CALLS[role], own)
 
 

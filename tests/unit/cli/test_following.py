@@ -7,6 +7,7 @@ import pytest
 from rich.console import Console
 
 from edgetrain.cli.display import following
+from edgetrain.contracts import RunInput
 from edgetrain.sdk.runs.following import RunProgress, RunWatcher
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.server.state.starting import StartedRun
@@ -148,3 +149,23 @@ def test_a_run_says_when_few_devices_came(run):
         "Fewer devices came than wanted in 1 of 1 rounds: 1 of 3 in round 1."
     )
     assert following.few_devices(with_wanted(1)) is None
+
+
+def test_a_pipe_hears_once_of_a_long_wait(run, capsys):
+    run.cohort(1)
+    early = replace(look_at(run), devices=2)
+    assert following.describe_long_wait(early) is None
+    following.show_lines([replace(early, seconds=61)] * 2, Console(file=io.StringIO()))
+    assert capsys.readouterr().err.count("Round 1 has 0 of 5 updates") == 1
+
+
+def test_a_private_run_on_devices_explains_its_missing_metrics_and_examples(run):
+    run.evaluated(1, 0.5)
+    usual = read_run(run.federation, run.run_id)
+    assert (following.advise_measuring(usual), following.describe_capped_updates(usual)) == (None, None)
+    update = usual.rounds[0].updates[0].model_copy(update={"kind": "device", "num_examples": 1000})
+    given = RunInput(task="digits", cohort={"functions": 0, "devices": 1}, example_privacy={"epsilon": 3})
+    rounds = (usual.rounds[0].model_copy(update={"updates": (update,)}),)
+    private = usual.model_copy(update={"input": given, "rounds": rounds})
+    assert "`edgetrain evaluate digits" in following.advise_measuring(private)
+    assert "at most 1,000 examples" in following.describe_capped_updates(private)

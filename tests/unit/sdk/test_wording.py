@@ -108,3 +108,12 @@ def test_a_notebook_can_follow_the_verdict_on_a_series(tmp_path, monkeypatch):
     assert "(test_last=True)" in first.verdict.summary
     assert [note for note in notes if "--" in note] == []
     assert "test_last" not in edgetrain.simulate("load", test_last=True, progress=False, **given).verdict.summary
+
+
+def test_a_devices_prediction_names_only_the_keywords_that_it_takes():
+    @word_for_python("device")
+    def predict(**options):
+        raise UsageError("expected --date-order day-first, or the operator's --rounds")
+
+    with pytest.raises(UsageError, match=r'date_order="day-first", or the operator.s --rounds'):
+        predict()
