@@ -130,6 +130,13 @@ class ClientSettings(OptimizerSettings):
         return self.strategy is not None and self.strategy.has_state
 
     @property
+    def has_single_step(self) -> bool:
+        """Return whether a round takes one step, however many examples a client has."""
+        if self.full_batch or self.steps == 1:
+            return True
+        return self.steps is None and self.epochs == 1 and self.batch_size >= limits.WHOLE_BATCH
+
+    @property
     def is_personal(self) -> bool:
         """Return whether each client has a model of its own."""
         return self.strategy is not None and self.strategy.is_personal

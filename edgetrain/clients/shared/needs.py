@@ -29,6 +29,13 @@ def list_needs(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec) -> list[Ne
         lack = find_task_obstacle(spec) or find_shared_data(spec, by_owners=True)
         if lack is not None:
             needs.append(Need(f"All training will be refused: {lack}"))
+    if rules.min_steps > 1 and spec.client.has_single_step and not (spec.learner or spec.trainer):
+        needs.append(
+            Need(
+                "Training with the task's defaults will be refused, because a round has one step: ask the operator for "
+                f"--epochs {rules.min_steps}, or set min_steps = 1"
+            )
+        )
     return [*needs, *list_measuring_needs(policy, rules, spec)]
 
 

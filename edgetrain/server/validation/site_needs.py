@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from decimal import ROUND_FLOOR, Context
 from typing import Final
 
-from edgetrain import limits
 from edgetrain.contracts import (
     DEFAULT_DELTA,
     MIN_MASKED,
@@ -134,7 +133,7 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
     Raises:
         InvalidRunInput: too few of its sites allow it.
     """
-    if wanted.is_evaluation or spec.learner or spec.trainer or not _has_single_step(client):
+    if wanted.is_evaluation or spec.learner or spec.trainer or not client.has_single_step:
         return ()
     tasks = _find_tasks(wanted, declared)
     required = {site: task.min_steps for site, task in tasks.items() if task.min_steps is not None}
@@ -149,12 +148,6 @@ def check_single_step(wanted: RunInput, spec: TaskSpec, client: ClientSettings, 
     if all(required.get(site) == 1 for site in wanted.sites):
         return ()
     return (f"A round has one step, which a site refuses unless its policy has min_steps = 1. Otherwise add {remedy}.",)
-
-
-def _has_single_step(client: ClientSettings) -> bool:
-    if client.full_batch or client.steps == 1:
-        return True
-    return client.steps is None and client.epochs == 1 and client.batch_size >= limits.WHOLE_BATCH
 
 
 def _has_quorum(wanted: RunInput, refusing: Sequence[str] | set[str]) -> bool:

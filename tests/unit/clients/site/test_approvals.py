@@ -158,3 +158,11 @@ def test_both_sides_learn_of_a_program_before_any_run(operator: Operator) -> Non
     for program, spec in ((operator.program, SPEC), (FIRST, None)):
         assert north.courier.serve(SiteStep(step="program", policy=north.policy, program=("toy", program))).spec == spec
     assert ["--share sums" in describe_approval("toy", FIRST, spec)[0] for spec in (SPEC, TREES)] == [False, True]
+
+
+@pytest.mark.parametrize("steps", [1, 2])
+def test_an_approval_says_if_the_tasks_rounds_have_too_few_steps(policy: Path, capsys, steps: int) -> None:
+    policy.write_text(policy.read_text() + "min_steps = 2\n")
+    offer(policy, FIRST, SPEC.model_copy(update={"client": SPEC.client.model_copy(update={"steps": steps})}))
+    open_site(policy).approve()
+    assert ("or set min_steps = 1" in capsys.readouterr().err) == (steps == 1)
