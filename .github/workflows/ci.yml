@@ -28,6 +28,7 @@ jobs:
           - e2e
           - integration
           - engines
+          - sanitizers
           - unit
           - cli
           - sites

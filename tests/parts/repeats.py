@@ -19,6 +19,8 @@ INTERRUPTED_DEMO = f"{INTEGRATION}cli/test_endings.py::test_a_demonstration_that
 DINOV2 = f"{INTEGRATION}tasks/test_dinov2.py::test_"
 LOCAL_JOB = f"{INTEGRATION}training_jobs/test_local.py::test_a_"
 STRATEGIES = f"{INTEGRATION}federation/test_optimisers.py::test_"
+MATRIX = f"{INTEGRATION}matrix/test_matrix.py"
+BY_ENTRANCE = f"{VERDICTS}figures_are_the_same_by_every_entrance"
 
 #: A test -> the one that runs in any case. Both are the beginnings of pytest's ids.
 REPEATS = {
@@ -35,7 +37,15 @@ REPEATS = {
     f"{VIEWS}every_view[desktop]": f"{VIEWS}every_view[phone]",
     f"{VIEWS}the_views_of_runs_and_models[desktop]": f"{VIEWS}the_views_of_runs_and_models[phone]",
     f"{E2E}test_learn.py::test_a_round_continues_without": f"{INTEGRATION}devices/test_bad_links.py",
-    f"{VERDICTS}figures_are_the_same_by_every_entrance[shapes]": f"{VERDICTS}figures_are_the_same_by_every_entrance[faults]",
+    **{f"{BY_ENTRANCE}[{name}]": f"{BY_ENTRANCE}[faults]" for name in ("shapes", "progress", "linear")},
+    f"{WALKTHROUGHS}test_flower.py": "tests/unit/models/runtime/test_flower_apps.py",
+    f"{WALKTHROUGHS}test_lora.py": f"{OWN_TRAINER}three_strategies",
+    f"{INTEGRATION}sites/test_own_detector.py": "tests/unit/sdk/test_trainer_detectors.py",
+    f"{INTEGRATION}sites/test_tuning.py": "tests/unit/models/runtime/test_tunable.py",
+    f"{INTEGRATION}devices/test_streams.py": f"{INTEGRATION}devices/test_forecasting_meters.py",
+    f"{INTEGRATION}tasks/test_log_tasks.py": MATRIX,
+    f"{INTEGRATION}tasks/test_whisper.py::test_the_default_task_learns": "tests/accuracy/test_defaults.py",
+    f"{INTEGRATION}federation/test_published.py::test_a_detector_can": f"{INTEGRATION}devices/test_cameras_that_learn.py",
     f"{VERDICTS}commands_of_a_report_give_the_same_data_and_the_same_model[--images": f"{VERDICTS}commands_of_a_report",
     f"{INTEGRATION}cli/test_resuming.py::test_two_concurrent_clouds": f"{INTEGRATION}federation/test_runs.py::test_the_same_input",
     f"{WRITTEN}the_model_of_every": f"{WRITTEN}a_trained_sound_model",

@@ -17,6 +17,7 @@ def _integration(names: str) -> tuple[str, ...]:
 
 
 UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/models/runtime/native/", "tests/unit/tasks/"
+SANITIZERS = f"{ENGINES}test_sanitizers.py"
 OF_SITES, OF_API, OF_CLI = _integration("sites devices matrix"), _integration("api cloud"), _integration("cli")
 MODELS = (
     *_packages("models/runtime tasks"),
@@ -100,7 +101,18 @@ APPLICATION = (
             *_packages("federated server/comparison server/operations tasks sdk"),
         ),
     ),
-    Part("engines", (ENGINES,), paths=MODELS),
+    Part("engines", (ENGINES,), without=(SANITIZERS,), paths=MODELS),
+    Part(
+        "sanitizers",
+        (SANITIZERS,),
+        paths=(
+            *_packages("models/runtime/native tasks/compiler/planning"),
+            "edgetrain/contracts/plans.py",
+            "tests/helpers/engines/",
+        ),
+        has_sample=False,
+        uses_application=False,
+    ),
     Part("unit", (UNIT,), without=(ENGINES, TASKS)),
     Part(
         "cli",

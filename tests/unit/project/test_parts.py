@@ -28,7 +28,7 @@ def whole_parts(changed):
     ("changed", "names"),
     [
         (["README.md", "tests/unit/server/api/test_runs.py"], set()),
-        (["edgetrain/models/runtime/native/source/passes.c"], {"engines", "tasks", "accuracy", "judges"}),
+        (["edgetrain/models/runtime/native/source/passes.c"], {"engines", "sanitizers", "tasks", "accuracy", "judges"}),
         (["examples/lora/run.sh"], {f"walkthrough-{name}" for name in table.OF_FRAMEWORKS}),
         (["web/src/main.ts"], {"e2e"}),
         (["tests/integration/sites/test_sites.py"], {"sites"}),
@@ -36,7 +36,7 @@ def whole_parts(changed):
         (["edgetrain/server/state/fleet/tickets.py"], {"integration", "faults", "api", "judges"}),
         (["edgetrain/inputs/tables/dates.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e", "judges"}),
         (["edgetrain/datasets/boxes/voc.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e"}),
-        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD),
+        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD - {"sanitizers"}),
         (["pyproject.toml"], WITH_PATHS),
         (["localcloud/iam/evaluator.py"], {"judges", *OF_LOCALCLOUD}),
     ],
