@@ -41,9 +41,12 @@ def enrol(
     as_json: bool,
 ) -> None:
     """Print an enrolment code for one device, or for a fleet. It expires after an hour."""
-    from edgetrain.tasks.registry import read_task_name
+    from edgetrain.tasks.registry import find_task_file, read_task_name
 
-    task_name = None if task is None else read_task_name(task)
+    task_name = None
+    if task is not None:
+        deployment.models.list(find_task_file(task) or task)  # refuses a task that does not exist
+        task_name = read_task_name(task)
     made = deployment.devices.enrol(name, count=count)
     if as_json:
         console.emit(made)

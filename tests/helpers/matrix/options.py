@@ -12,7 +12,7 @@ def list_cell_options(cell: Cell) -> list[str]:
     if cell.has_noise:
         options.append(str(EPSILON))
     if cell.protection == "client_noise":
-        options += ["--privacy-clip-norm", "0.1" if is_deep(cell) else "0.5"]
+        options += ["--privacy-clip-norm", "0.1" if is_deep(cell) or cell.model == "mobilenet" else "0.5"]
     return options + cell.option.split()
 
 
@@ -29,6 +29,9 @@ def choose_training(cell: Cell) -> str:
         return "--rounds 5 --server-learning-rate 0.002" if has_large_steps else "--rounds 5"
     if cell.kind == "arrays":
         return "--rounds 4 --epochs 10"
+    if (cell.model, cell.protection) == ("mobilenet", "client_noise"):
+        # Its features of these images are nearly alike, so the noise of a long step shifts all answers to one class.
+        return "--rounds 12 --server-learning-rate 0.005"
     if cell.protection == "client_noise":
         # Adam spreads a clipped update over all weights, where the noise drowns it.
         return "--rounds 4 --optimizer sgd --learning-rate 0.01" if is_deep(cell) else "--rounds 4"

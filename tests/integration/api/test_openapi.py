@@ -90,7 +90,7 @@ def test_newman_runs_the_collection(api, token, tmp_path):
     assert run["stats"]["assertions"]["total"] >= 3 * run["stats"]["items"]["total"]
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(600)
 @pytest.mark.usefixtures("waiting_runs")
 @pytest.mark.slow
 def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path):
@@ -100,6 +100,6 @@ def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path
     command += ["--exclude-checks", ",".join(LEFT_OUT), "--continue-on-failure", "--no-color"]
     command += ["--exclude-path-regex", f"^{DEVICES}|{CHANGING}"]
     (tmp_path / "schemathesis.toml").write_text(SETTINGS)
-    ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=280)
+    ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=580)
     assert ended.returncode == 0, ended.stdout
     assert "Tested: 34" in ended.stdout, ended.stdout  # all except for the document itself

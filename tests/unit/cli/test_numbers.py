@@ -23,7 +23,9 @@ def with_shares(group: Any, *path: str) -> Iterator[tuple[str, ...]]:
         yield from ((*path, name, option) for parameter in command.params for option in OPTIONS & set(parameter.opts))
 
 
-FOUND = list(with_shares(typer.main.get_command(app)))
+#: This one names what a site shares, as its policy does.
+NO_FRACTION = ("site", "approve", "--share")
+FOUND = [words for words in with_shares(typer.main.get_command(app)) if words != NO_FRACTION]
 
 
 @pytest.mark.parametrize("typed", [0.2, "0.2", "20%", " 20 % "])

@@ -181,7 +181,7 @@ def test_a_task_for_images_needs_only_its_classes(edgetrain_, tmp_path, monkeypa
         (("--images", "--model", "vgg"), "expected one of efficientnet, mobilenet, dinov2, small"),
     ):
         assert refusal in edgetrain_(*new, *words).sentence
-    assert "federate --task bins.py --devices" in edgetrain_(*new, "--images", "--model", "small").stderr
+    assert "devices enrol bins --count N --task bins.py" in edgetrain_(*new, "--images", "--model", "small").stderr
     for line in ('TaskOrigin(kind="public")', 'labels = ("glass", "metal")', 'model_name = "small"'):
         assert line in Path("bins.py").read_text()
 

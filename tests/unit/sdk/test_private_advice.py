@@ -56,8 +56,8 @@ def test_an_import_names_bounds_in_another_unit(people, changed, expected):
     assert re.findall("The values of (.*?) their bounds", " ".join(source.notes)) == expected
 
 
-def test_private_trees_for_numbers_are_told_to_bound_their_label(people):
-    with pytest.raises(InvalidRunInput, match=r'label_column=NAME, bounds=\["NAME=LOW:HIGH", .* without model='):
+def test_private_trees_are_told_to_take_a_public_sample(people):
+    with pytest.raises(InvalidRunInput, match=r"sample=FILE, label_column=NAME, public=True\).* without model="):
         edgetrain.simulate("costs", model="trees", data=DataOptions(**people, bounds=BOUNDS), example_epsilon=3)
 
 

@@ -194,7 +194,9 @@ def test_the_chosen_noise_is_for_the_tasks_sampling_rate(operator: Operator) -> 
     ]
     north = operator.sites["north"]
     north.program.spec = spec
-    north.allow({"max_example_epsilon": 8}, shares=[], programs=[program_hash(*(one.sha256 for one in files))])
+    north.allow(
+        {"max_example_epsilon": 8}, shares=[], min_steps=1, programs=[program_hash(*(one.sha256 for one in files))]
+    )
     north.run()
     client = begun(operator, sites=["north"]).client
     assert (client.example_privacy.sampling_rate, client.steps) == (1, 1)
