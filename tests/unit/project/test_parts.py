@@ -16,6 +16,7 @@ from tests.parts.table import PARTS, TARGETS, choose_parts
 
 HOUR = 3600
 WITH_PATHS = {name for name, part in PARTS.items() if part.paths}
+ONLY_REPEATS = {"walkthrough-flower", "walkthrough-lora"}
 OF_LOCALCLOUD = {"localcloud-integration", "localcloud-unit"}
 
 
@@ -36,8 +37,8 @@ def whole_parts(changed):
         (["edgetrain/server/state/fleet/tickets.py"], {"integration", "faults", "api", "judges"}),
         (["edgetrain/inputs/tables/dates.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e", "judges"}),
         (["edgetrain/datasets/boxes/voc.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e"}),
-        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD - {"sanitizers"}),
-        (["pyproject.toml"], WITH_PATHS),
+        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD - ONLY_REPEATS - {"sanitizers"}),
+        (["pyproject.toml"], WITH_PATHS - ONLY_REPEATS),
         (["localcloud/iam/evaluator.py"], {"judges", *OF_LOCALCLOUD}),
     ],
 )
