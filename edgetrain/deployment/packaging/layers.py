@@ -35,6 +35,10 @@ IMAGE_FORMATS: Final = (
     *("PIL/_avif.*", "PIL/_webp.*"),
     *("pillow.libs/libavif-*", "pillow.libs/libwebpdemux-*", "pillow.libs/libwebpmux-*"),
 )
+UNUSED_POWERTOOLS: Final = (
+    *("auth_alpha", "batch", "circuit_breaker", "data_classes", "data_masking", "feature_flags"),
+    *("idempotency", "kafka", "parser", "streaming"),
+)
 #: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
 DROPPED: Final = (
     ".lock",  # a leftover of uv
@@ -45,7 +49,7 @@ DROPPED: Final = (
     *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
     "numpy/_core/_simd.*",  # only for NumPy's own tests
     "aws_lambda_powertools/event_handler/*",  # functions use only its logs and metrics
-    *(f"aws_lambda_powertools/utilities/{part}/*" for part in ("data_classes", "idempotency", "parser")),
+    *(f"aws_lambda_powertools/utilities/{part}/*" for part in UNUSED_POWERTOOLS),
     *IMAGE_FORMATS,
     # Pillow's modules for fonts, colour profiles and windows, and the libraries that only they load.
     *("PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*"),
