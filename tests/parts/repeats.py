@@ -19,6 +19,7 @@ INTERRUPTED_DEMO = f"{INTEGRATION}cli/test_endings.py::test_a_demonstration_that
 DINOV2 = f"{INTEGRATION}tasks/test_dinov2.py::test_"
 LOCAL_JOB = f"{INTEGRATION}training_jobs/test_local.py::test_a_"
 STRATEGIES = f"{INTEGRATION}federation/test_optimisers.py::test_"
+KILLED_UPDATE = "tests/unit/clients/device/test_crashes.py::test_killed_at_each_step_of_an_update"
 MATRIX = f"{INTEGRATION}matrix/test_matrix.py"
 BY_ENTRANCE = f"{VERDICTS}figures_are_the_same_by_every_entrance"
 
@@ -64,6 +65,7 @@ REPEATS = {
     f"{RANDOM_LABELS}[coco-": f"{RANDOM_LABELS}[yolo-",
     f"{RANDOM_LABELS}[table-": f"{RANDOM_LABELS}[tables-",
     f"{RANDOM_LABELS}[classes-": f"{RANDOM_LABELS}[clients_classes-",
+    f"{KILLED_UPDATE}[rows]": f"{KILLED_UPDATE}[good]",
     f"{SANITIZERS}[4]": f"{SANITIZERS}[8]",
     f"{SANITIZERS}[16]": f"{SANITIZERS}[8]",
     f"{SYNTHESIS}[host]": f"{SYNTHESIS}[aws]",

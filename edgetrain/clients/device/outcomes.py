@@ -2,14 +2,14 @@
 
 from typing import TYPE_CHECKING
 
-from edgetrain.common.text.figures import format_decimal
-
 if TYPE_CHECKING:
     from edgetrain.clients.device.training import Contribution
 
 
 def describe_contribution(done: "Contribution") -> str:
     """Return one line with the round, the numbers of examples, and whether the result was counted."""
+    from edgetrain.common.text.figures import format_decimal  # every command imports this module at its start
+
     tested = f"{done.tested:,} test examples, " if done.tested else ""
     examples = f"{done.num_examples:,} examples, " if done.num_examples else ""
     loss = "" if done.loss is None else f"loss {format_decimal(done.loss)}, "

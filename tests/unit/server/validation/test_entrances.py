@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys
+from edgetrain.common.entrances import enter_command
 from edgetrain.common.p256 import new_key
 from edgetrain.contracts import RunRecord
 from edgetrain.errors import InvalidRunInput, ModelNotFound, PermanentError, RunInputDiffers, StrategyInvalid
@@ -63,7 +64,7 @@ def test_all_entrances_refuse_alike(console: Console, fields: dict, kind: type, 
     }
     messages = {"console": console.ask("POST", "/plans", given).json["refusal"]}
     for name, enter in entrances.items():
-        with pytest.raises(PermanentError) as refused:
+        with enter_command(), pytest.raises(PermanentError) as refused:  # a program would get keywords for options
             enter()
         assert type(refused.value) is kind, name
         messages[name] = str(refused.value)
