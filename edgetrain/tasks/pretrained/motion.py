@@ -58,7 +58,8 @@ def _compress(x: Any) -> Any:
     """Return standardised readings as they are up to `LINEAR_DEVIATIONS`, and on a logarithmic scale beyond."""
     above = ops.log(ops.maximum(x / LINEAR_DEVIATIONS, 1.0))
     below = ops.log(ops.maximum(x / -LINEAR_DEVIATIONS, 1.0))
-    return _clip(x, LINEAR_DEVIATIONS) + LINEAR_DEVIATIONS * (above - below)
+    # Keras would turn a sum of sequences with one channel into a bias, which LiteRT's converter refuses.
+    return _clip(x, LINEAR_DEVIATIONS) - LINEAR_DEVIATIONS * (below - above)
 
 
 def _compute_statistics(change: Any) -> list[Any]:

@@ -187,3 +187,14 @@ def test_motion_without_clipping_tells_large_readings_apart():
     windows = np.array([-1e4, 2, 100, 1e4], np.float32)[:, None, None].repeat(16, 1)
     levels = np.array(edgetrain.backbones.motion(16, [0.0], [1.0], clip=False)(windows))[:, 0]
     np.testing.assert_allclose(levels, [-27.335, 2, 13.520, 27.335], rtol=1e-4)
+
+
+@pytest.mark.tensorflow
+def test_the_network_for_arrays_learns_numbers():
+    x = np.random.default_rng(2).normal(500, 20, (400, 3, 2))
+    y = 10 * (x[:, 0, 0] - x[:, 2, 1])
+    np.savez("few.npz", x=x[:20], y=y[:20])
+    file = edgetrain.new_task("made", sample="few.npz")
+    data = {"north": (x[:150], y[:150]), "south": (x[150:300], y[150:300])}
+    result = edgetrain.simulate(file, data=data, rounds=4, baselines=False, progress=False, cores=1)
+    assert np.abs(result.predict(x[300:]).values[:, 0] - y[300:]).mean() < 0.15 * y.std()

@@ -1,4 +1,4 @@
-"""Sums of tensors with a number of axes that LiteRT's fast kernels or its converter do not support."""
+"""Sums over tensors with more axes than LiteRT's fast kernels support."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -9,7 +9,6 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
 
 MAX_AXES: Final = 6
-SEQUENCE_AXES: Final = 3
 
 
 def _sum(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
@@ -24,12 +23,4 @@ def _sum(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     return [tf.reshape(total, operation.outputs[0].shape)]
 
 
-def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-    """Replace a bias along the steps of a sequence. Keras makes one of any sum of two tensors of the shape [1, steps, 1]."""
-    x, bias = inputs
-    if len(x.shape) != SEQUENCE_AXES or operation.get_attr("data_format") != b"NCHW":
-        return again(operation, inputs)
-    return [x + tf.reshape(bias, [-1, 1])]
-
-
-REPLACEMENTS: Final[Mapping[str, Replacement]] = {"Sum": _sum, "BiasAdd": _add_bias}
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {"Sum": _sum}
