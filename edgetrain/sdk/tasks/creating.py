@@ -76,7 +76,7 @@ def new_task(
     if sample is not None:
         note(f"Generated {file} from the sample:")
     for reason in proposal.reasons:
-        note(reason if sample is None else f"- {reason}")
+        note(reason if sample is None else type(reason)(f"- {reason}"))  # a `Detail` stays one
     if sample is not None:
         note(_describe_privacy(public=public))
     note_hidden_module(file, note)

@@ -131,6 +131,13 @@ def test_columns_that_are_left_out_get_a_remedy_that_suits_them():
     assert "zone is left out, because most of its values in the sample differ" in said
 
 
+def test_many_columns_that_are_left_out_are_listed_only_on_request():
+    ROWS.assign(**{f"spare{number}": None for number in range(8)}).to_csv("rows.csv", index=False)
+    _, said = generate("--sample rows.csv")
+    assert "--verbose lists 3 more" in said
+    assert "spare7" not in said
+
+
 def test_arrays_are_scaled_by_channel():
     task, _ = generate("--sample arrays.npz --classes a,b,c")
     assert (task["labels"], task["means"]) == (("a", "b", "c"), [11, 12])
