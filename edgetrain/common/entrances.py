@@ -1,4 +1,4 @@
-"""Whether the user came by a command or by a Python program, which decides how advice is worded."""
+"""Track whether a command or a Python program is running, so that advice can name options or keywords."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -4,7 +4,7 @@ from typing import Final, NamedTuple
 
 from edgetrain.contracts.base import Contract, RoundNumber
 
-#: The cause that stands for all that the operator is not told, or does not know yet.
+#: This code replaces any cause that a device keeps private, or that the server does not know.
 OTHER_CAUSE: Final = "failed"
 #: By the codes of a policy's refusals, and of what a device lacks. Each follows "because".
 DECLINE_CAUSES: Final = {

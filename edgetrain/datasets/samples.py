@@ -1,4 +1,4 @@
-"""What all kinds of input do alike with a sample, from which a task is generated for data that stay with their owners."""
+"""Choose and explain the classes of a task that is generated from a sample, for any kind of input."""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -100,7 +100,7 @@ class Contribution:
     #: Whether the work was to measure a run's last model, and whether such work follows.
     is_evaluation: bool = False
     awaits_evaluation: bool = False
-    #: What the operator is told of a refusal.
+    #: The device reports this code to the operator if it refuses the round.
     cause: str = OTHER_CAUSE
 
 

@@ -16,7 +16,7 @@ Check = tuple[str, Callable[[], None]]
 
 
 class Need(NamedTuple):
-    """What a policy lacks for a task, as a sentence without a full stop. Adding `share` to its shares meets the need."""
+    """A requirement that a policy does not meet. `sentence` has no full stop. The owner meets it by adding `share`, if set."""
 
     sentence: str
     share: str | None = None

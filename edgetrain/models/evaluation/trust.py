@@ -29,7 +29,7 @@ MIN_LOST_DEVIATIONS: Final = 3
 
 @dataclass(frozen=True)
 class Candidate:
-    """What is known about a new version."""
+    """A new version's results, and its comparison with the live version."""
 
     own: Yardstick
     #: The result of `decide_promotion`, on today's examples.
