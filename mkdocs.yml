@@ -86,4 +86,12 @@ nav:
       - notebooks/README.md
       - examples/README.md
       - CHANGELOG.md
-  - Contribute: [CONTRIBUTING.md, docs/architecture.md, docs/adr/README.md, web/README.md, localcloud/README.md, SECURITY.md]
+  - Contribute:
+      - CONTRIBUTING.md
+      - docs/contributing/recipes.md
+      - docs/contributing/tests.md
+      - docs/architecture.md
+      - docs/adr/README.md
+      - web/README.md
+      - localcloud/README.md
+      - SECURITY.md

@@ -1,1 +1,1 @@
-"""The matrix of inputs, models, places and protections (CONTRIBUTING.md#the-matrix)."""
+"""The matrix of inputs, models, places and protections (docs/contributing/tests.md#the-matrix)."""

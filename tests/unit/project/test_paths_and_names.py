@@ -13,7 +13,7 @@ FILES = tracked_files()
 TOP_FOLDERS = {file.parts[0] for file in FILES if len(file.parts) > 1}
 SOURCE_SUFFIXES = (".py", ".ts", ".c", ".h", ".md", ".lock", ".ipynb")
 #: On other pages, a file without a folder is the reader's own.
-ABOUT_THE_CODE = ("CONTRIBUTING.md", "docs/architecture.md", "docs/adr/", "benchmarks/", "web/")
+ABOUT_THE_CODE = ("CONTRIBUTING.md", "docs/contributing/", "docs/architecture.md", "docs/adr/", "benchmarks/", "web/")
 PLACEHOLDER = re.compile(r"\b(NAME|FILE|TASK|DIR)|^path/to/|^edgetrain/\d")
 #: Not in quotes, where it is a text, such as the name of an entry point.
 MODULE = re.compile(rf"(?<![\w./'\"-])(?:{'|'.join(OURS)}|benchmarks|tools)(?:\.[A-Za-z_]\w*)+")
