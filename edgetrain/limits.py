@@ -305,7 +305,7 @@ ROUNDS_PER_EXECUTION: Final = 50
 # Events that an execution of a run may use if no step is retried: the other half is reserved for retries (docs/adr/0015).
 HISTORY_BUDGET: Final = HISTORY_EVENTS // 2
 MAX_CONCURRENCY: Final = 1_000  # functions that train at the same time
-# A round's deadline, and its batches (docs/adr/0041).
+# A round's deadline, and its batches (docs/adr/0004).
 MAX_ROUND_TIMEOUT_SECONDS: Final = 43_200  # half of the day for which tickets and updates are kept at least
 MAX_BATCH_SECONDS: Final = LAMBDA_TIMEOUT_SECONDS - 30
 BATCH_SECONDS: Final = 600  # a longer round has one batch for each function and each of these periods

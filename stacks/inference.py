@@ -1,7 +1,7 @@
 """The endpoints: one for each task of `-c serve`, and a shared one for all others.
 
 They are InService even in an empty account: a first model comes with the template, or the container waits for one.
-The template does not contain the *version* that an endpoint serves (docs/adr/0042): the container looks it up.
+The template does not contain the *version* that an endpoint serves (docs/adr/0008): the container looks it up.
 """
 
 from collections.abc import Mapping

@@ -37,7 +37,7 @@ CLIENTS: Final = 5
 MANY_CLIENTS: Final = 20
 SHAPE: Final = (PRETRAINED_SIDE, PRETRAINED_SIDE, 3)
 TIMED_CALLS: Final = 30
-DINOV2_PAGE: Final = Path(__file__).resolve().parents[2] / "docs" / "adr" / "0090-dinov2.md"
+DINOV2_PAGE: Final = Path(__file__).resolve().parents[2] / "docs" / "adr" / "0052-classifier-for-photographs.md"
 
 
 def simulate(scratch: Path, task: str, images: Path, *options: str) -> tuple[str, str]:
@@ -169,7 +169,7 @@ def measure(folder: Path, scratch: Path) -> dict[str, str]:
 def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.accuracy.image_classes", description=__doc__)
     parser.add_argument("folders", type=Path, nargs="+", metavar="FOLDER", help="Images in train/CLASS and test/CLASS.")
-    parser.add_argument("--model", choices=["dinov2"], help="Measure only this one, for the table in ADR 90.")
+    parser.add_argument("--model", choices=["dinov2"], help="Measure only this one, for the table in ADR 52.")
     add_write_option(parser, "docs/tutorials/fine_tuning.md")
     options = parser.parse_args()
     columns = {}

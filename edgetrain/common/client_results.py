@@ -1,4 +1,4 @@
-"""Count a model's results client by client, and rank the clients (docs/adr/0073)."""
+"""Count a model's results client by client, and rank the clients (docs/adr/0053)."""
 
 from collections.abc import Sequence
 from statistics import quantiles

@@ -1,4 +1,4 @@
-"""Confidence intervals over clients, whose examples are not independent of each other (ADR 62)."""
+"""Confidence intervals over clients, whose examples are not independent of each other (ADR 61)."""
 
 import math
 from collections.abc import Callable

@@ -136,7 +136,7 @@ class DataIndex(Contract):
 
     @property
     def has_client_folds(self) -> bool:
-        """Return whether its models are meant for new clients, although all clients train (ADR 62)."""
+        """Return whether its models are meant for new clients, although all clients train (ADR 61)."""
         return CLIENT_FOLDS in self.source
 
     @property

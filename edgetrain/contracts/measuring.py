@@ -1,4 +1,4 @@
-"""How devices measure a run's models on their own test sets (docs/adr/0044)."""
+"""How devices measure a run's models on their own test sets (docs/adr/0043)."""
 
 from typing import Literal
 

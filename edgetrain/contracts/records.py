@@ -77,7 +77,7 @@ class RunRow(Contract):
 
 
 class MeasuredAs(Contract):
-    """The plan for evaluating a version that does not fit the task's current program (ADR 67)."""
+    """The plan for evaluating a version that does not fit the task's current program (ADR 65)."""
 
     model: Literal["export", "carried", "own_program"]
     caveats: Caveats = ()

@@ -1,4 +1,4 @@
-"""Schedules that retrain or measure a task, and their outcomes (ADR 88)."""
+"""Schedules that retrain or measure a task, and their outcomes (ADR 86)."""
 
 from datetime import UTC, datetime
 from typing import Any, Literal, Self

@@ -1,4 +1,4 @@
-"""What a schedule expects of a new version (ADR 88)."""
+"""What a schedule expects of a new version (ADR 86)."""
 
 from pydantic import Field
 

@@ -44,7 +44,7 @@ NETWORKS: Final = (
     Network(4_000, (64, 64), steps=120, batch=32, learning_rate=0.05, momentum=0.7),
     Network(15_000, (128, 128), steps=120, batch=32, learning_rate=0.05, momentum=0.7),
 )
-#: For tables with free text (ADR 78). Rare words need less weight decay.
+#: For tables with free text (ADR 54). Rare words need less weight decay.
 TEXT_NETWORKS: Final = (
     Network(0, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.5, decay=0.2, fedsgd_decay=2 / 3),
     Network(4_000, (16,), steps=20, batch=32, learning_rate=0.1, momentum=0.7, decay=0.2, fedsgd_decay=2 / 3),

@@ -1,4 +1,4 @@
-"""The rule for small groups: a threshold, range or count that others see rests on at least `MIN_GROUP` examples (ADR 97).
+"""The rule for small groups: a threshold, range or count that others see rests on at least `MIN_GROUP` examples (ADR 69).
 
 The trees' grid, references and their notes, and the counts of endpoints and devices follow it. This module does not import NumPy.
 """

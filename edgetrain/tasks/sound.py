@@ -1,4 +1,4 @@
-"""Layers for sound: a spectrogram, fixed features, and the answer to silence (ADR 83). Importing this module imports TensorFlow."""
+"""Layers for sound: a spectrogram, fixed features, and the answer to silence (ADR 81). Importing this module imports TensorFlow."""
 
 from collections.abc import Sequence
 from math import log, prod, sqrt

@@ -1,4 +1,4 @@
-"""The two functions RunSchedules, and their grants (ADR 88). Neither reads an example's input, or writes a version's files."""
+"""The two functions RunSchedules, and their grants (ADR 86). Neither reads an example's input, or writes a version's files."""
 
 import json
 from dataclasses import replace

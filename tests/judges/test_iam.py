@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow
 Line = dict[str, Any]
 VERDICTS = {"Allowed": True, "ImplicitlyDenied": False, "ExplicitlyDenied": False}
 CLIENT_TAG = "aws:principaltag/client"
-#: The reference lists no resource for these, but AWS authorises them on the state machine (docs/adr/0058).
+#: The reference lists no resource for these, but AWS authorises them on the state machine (docs/adr/0051).
 TASK_ANSWERS = ("states:SendTaskSuccess", "states:SendTaskHeartbeat")
 READING = [{"Effect": "Allow", "Action": ["s3:Get*", "dynamodb:GetItem"], "Resource": "*"}]
 

@@ -1,4 +1,4 @@
-"""Add up the counts of a container's answers, and hand them to WatchFleet (ADR 85).
+"""Add up the counts of a container's answers, and hand them to WatchFleet (ADR 84).
 
 A serverless container may be frozen after any request, so the requests themselves write.
 """

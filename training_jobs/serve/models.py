@@ -1,4 +1,4 @@
-"""Keep each task's live version, which its pointer `served.json` names, loaded within a memory limit (docs/adr/0042).
+"""Keep each task's live version, which its pointer `served.json` names, loaded within a memory limit (docs/adr/0008).
 
 A serverless container may be frozen between requests. So nothing runs on a timer: requests start all work, and wait for it for a while.
 """

@@ -1,4 +1,4 @@
-"""Find the version of a task to serve (docs/adr/0042), and download its files.
+"""Find the version of a task to serve (docs/adr/0008), and download its files.
 
 The pointer `models/<task>/served.json` names it. Without a pointer no version was ever promoted: a task's own endpoint then serves the
 first model in the model folder, which is version 1, and if that folder is empty, nothing.

@@ -1,1 +1,1 @@
-"""The parts of `edgetrain deploy`: what it will deploy, and its steps (docs/adr/0095)."""
+"""The parts of `edgetrain deploy`: what it will deploy, and its steps (docs/adr/0011)."""

@@ -1,4 +1,4 @@
-"""Let the previous version answer the same input as the new one, so that a roll-out's stage compares like with like (ADR 87)."""
+"""Let the previous version answer the same input as the new one, so that a roll-out's stage compares like with like (ADR 18)."""
 
 import time
 from collections.abc import Callable

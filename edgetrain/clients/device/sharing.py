@@ -1,4 +1,4 @@
-"""Decide whether counts of a device's input and answers may leave it, and record those that do (ADR 85)."""
+"""Decide whether counts of a device's input and answers may leave it, and record those that do (ADR 84)."""
 
 from edgetrain.clients.device.terms import Terms
 from edgetrain.clients.shared import layout

@@ -1,4 +1,4 @@
-"""Count a device's input and answers by day, tell its owner of a change, and prepare the parts that it may share (ADR 85)."""
+"""Count a device's input and answers by day, tell its owner of a change, and prepare the parts that it may share (ADR 84)."""
 
 import secrets
 import threading

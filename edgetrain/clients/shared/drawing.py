@@ -1,4 +1,4 @@
-"""Draw the examples of an owner's training, and their order, so that the operator cannot single out a row or a person (docs/adr/0047)."""
+"""Draw the examples of an owner's training, and their order, so that the operator cannot single out a row or a person (docs/adr/0045)."""
 
 import hmac
 import secrets

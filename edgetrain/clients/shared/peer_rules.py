@@ -1,4 +1,4 @@
-"""Decide whether work fits a site's peers: their sum is all that the operator may learn from it (docs/adr/0046)."""
+"""Decide whether work fits a site's peers: their sum is all that the operator may learn from it (docs/adr/0026)."""
 
 from edgetrain import limits
 from edgetrain.contracts import PeerMasks, RoundTerms, SitePolicy, SiteTerms

@@ -143,7 +143,7 @@ def check_training(policy: SitePolicy, rules: TaskPolicy, terms: RoundTerms) -> 
 
 
 def check_sums_allowed(policy: SitePolicy, rules: TaskPolicy, learner: str) -> None:
-    """Check that the owner has agreed to a learner's sums, from which a model can single out a row (docs/adr/0079)."""
+    """Check that the owner has agreed to a learner's sums, from which a model can single out a row (docs/adr/0074)."""
     for budget in ("max_example_epsilon", "max_epsilon"):
         if getattr(policy, budget) is not None:
             raise WorkRefused(

@@ -1,4 +1,4 @@
-"""Masks among sites that have pinned each other's keys, without a mask keeper (docs/adr/0046)."""
+"""Masks among sites that have pinned each other's keys, without a mask keeper (docs/adr/0026)."""
 
 import hashlib
 import json

@@ -1,4 +1,4 @@
-"""Notice that consecutive examples resemble each other, as in a log, so that a random test set flatters a model (ADR 62)."""
+"""Notice that consecutive examples resemble each other, as in a log, so that a random test set flatters a model (ADR 61)."""
 
 from dataclasses import dataclass
 from typing import Final

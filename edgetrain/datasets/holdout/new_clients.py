@@ -1,4 +1,4 @@
-"""The default test of recordings on new clients: folds of clients, or else whole clients that do not train (ADR 62)."""
+"""The default test of recordings on new clients: folds of clients, or else whole clients that do not train (ADR 61)."""
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping

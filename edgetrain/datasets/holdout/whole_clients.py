@@ -1,4 +1,4 @@
-"""Choose the clients whose examples are all test examples (`--test-clients`, ADR 62)."""
+"""Choose the clients whose examples are all test examples (`--test-clients`, ADR 61)."""
 
 import hashlib
 from collections.abc import Collection, Iterable

@@ -9,7 +9,7 @@ SMALL_SIDE: Final = 64
 #: Those in a pretrained backbone; and the ones with which a client's greatest number of images fits into a function.
 PRETRAINED_SIDE: Final = 224
 REDUCED_SIDE: Final = 128
-#: The same for DINOv2, which takes multiples of 14, and is no better with 224 (ADR 90).
+#: The same for DINOv2, which takes multiples of 14, and is no better with 224 (ADR 52).
 DINOV2_SIDE: Final = 196
 REDUCED_DINOV2_SIDE: Final = 126
 COLOURS: Final = 3

@@ -17,7 +17,7 @@ from edgetrain.datasets.proposals import (
 )
 from edgetrain.tasks.pretrained.table import BACKBONES, DINOV2, SMALL
 
-#: The features of DINOv2's earlier blocks vary little, and need longer steps. Noise would drown them (ADR 90).
+#: The features of DINOv2's earlier blocks vary little, and need longer steps. Noise would drown them (ADR 52).
 FOUR_BLOCKS_RATE: Final = 1.5
 LAST_BLOCK: Final = "blocks=(12,)"
 

@@ -1,4 +1,4 @@
-"""Notice a number such as -999 that some clients write for a missing value (ADR 75)."""
+"""Notice a number such as -999 that some clients write for a missing value (ADR 54)."""
 
 from collections.abc import Mapping
 from statistics import median

@@ -1,4 +1,4 @@
-"""Note wrong units in a table's columns of numbers, and codes for gaps such as -999 (ADR 75).
+"""Note wrong units in a table's columns of numbers, and codes for gaps such as -999 (ADR 54).
 
 Real clients differ, too. So the other columns decide how large a difference in one column has to be.
 """

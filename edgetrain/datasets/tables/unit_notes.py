@@ -1,4 +1,4 @@
-"""Notice that some clients have a column in another unit (ADR 75).
+"""Notice that some clients have a column in another unit (ADR 54).
 
 The clients are sorted by the logarithms of their medians. The largest step between two neighbours divides them into two groups. It
 suggests another unit if it is much larger than the differences within the groups, or if it fits °C and °F.

@@ -1,4 +1,4 @@
-"""Estimate the fleet's size from a sample of its clients, and share a fixed rate of requests among them (docs/adr/0040).
+"""Estimate the fleet's size from a sample of its clients, and share a fixed rate of requests among them (docs/adr/0019).
 
 Clients are counted in groups: those that ask for work on one task, those that poll for models, and requests that no answer can delay. A
 client is in its group's sample if the hash of its id is below the sampling rate, which falls as the group grows. So small groups are

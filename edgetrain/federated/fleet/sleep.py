@@ -1,4 +1,4 @@
-"""Decide how long idle devices pause between polls, and how long a run has to wait for them (docs/adr/0089)."""
+"""Decide how long idle devices pause between polls, and how long a run has to wait for them (docs/adr/0019)."""
 
 import math
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Judge whether the answers in a roll-out's stage are like those of the previous version (ADR 87)."""
+"""Judge whether the answers in a roll-out's stage are like those of the previous version (ADR 18)."""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Judge the stage of a roll-out by its devices' reports and counts, and advance or halt it (ADR 87)."""
+"""Judge the stage of a roll-out by its devices' reports and counts, and advance or halt it (ADR 18)."""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -1,6 +1,6 @@
 """Masks between sites: each pair derives a seed from its X25519 secret and a context, by HKDF-SHA256.
 
-The site with the earlier name adds the seed's numbers, and the other subtracts them (docs/adr/0046).
+The site with the earlier name adds the seed's numbers, and the other subtracts them (docs/adr/0026).
 """
 
 from collections.abc import Mapping

@@ -1,1 +1,1 @@
-"""Sound: clips, long recordings and streams (ADR 83)."""
+"""Sound: clips, long recordings and streams (ADR 81)."""

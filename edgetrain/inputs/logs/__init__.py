@@ -1,1 +1,1 @@
-"""Logs of sensors, which are cut into windows (ADR 82)."""
+"""Logs of sensors, which are cut into windows (ADR 81)."""

@@ -1,4 +1,4 @@
-"""Cut the window that ends at each reading of a series, as soon as that arrives. No later row has a part in it (ADR 82)."""
+"""Cut the window that ends at each reading of a series, as soon as that arrives. No later row has a part in it (ADR 81)."""
 
 import math
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Recognise the clock of a log. A model that learns from it fails later, because no time comes again (ADR 62)."""
+"""Recognise the clock of a log. A model that learns from it fails later, because no time comes again (ADR 61)."""
 
 import re
 from typing import Final

@@ -1,4 +1,4 @@
-"""Split free text into tokens, and hash them (ADR 78). Published models and web/src/tables/words.ts rely on every detail."""
+"""Split free text into tokens, and hash them (ADR 54). Published models and web/src/tables/words.ts rely on every detail."""
 
 import math
 import re

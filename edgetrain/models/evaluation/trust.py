@@ -1,4 +1,4 @@
-"""Decide whether a version may go live without a person (ADR 88).
+"""Decide whether a version may go live without a person (ADR 86).
 
 Today's test examples share the faults of today's training data, so winning on them is not enough.
 """

@@ -1,4 +1,4 @@
-"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 88)."""
+"""Make the yardsticks by which schedules judge versions, and carry them from one version to the next (ADR 86)."""
 
 from collections.abc import Mapping
 from math import sqrt

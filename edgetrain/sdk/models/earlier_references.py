@@ -1,4 +1,4 @@
-"""Remove each column's smallest and largest test value from the references that earlier releases have published (ADR 97)."""
+"""Remove each column's smallest and largest test value from the references that earlier releases have published (ADR 69)."""
 
 from functools import partial
 

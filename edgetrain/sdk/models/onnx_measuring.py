@@ -1,4 +1,4 @@
-"""Measure a trainer's `model.onnx` with the predictor that answers requests, and the trainer on the same examples (ADR 63)."""
+"""Measure a trainer's `model.onnx` with the predictor that answers requests, and the trainer on the same examples (ADR 34)."""
 
 import math
 import tempfile

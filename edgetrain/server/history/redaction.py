@@ -1,4 +1,4 @@
-"""Remove from a private run what its epsilon does not cover, before a route or a report sees it (ADR 30).
+"""Remove from a private run what its epsilon does not cover, before a route or a report sees it (ADR 25).
 
 Every caller of the API may see what the first epsilon covers: a round's metrics and its privacy loss. The readers of a report may also
 see what the second epsilon covers: who was drawn, and the work and time that follow from it.

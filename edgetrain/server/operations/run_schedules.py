@@ -1,4 +1,4 @@
-"""RunSchedules: begin the attempts that are due, advance those in progress, and follow their releases (ADR 88).
+"""RunSchedules: begin the attempts that are due, advance those in progress, and follow their releases (ADR 86).
 
 Each step replaces the schedule's row on condition that it is unchanged, and names in that row what the next step starts. So ticks may be
 lost, repeated or concurrent.

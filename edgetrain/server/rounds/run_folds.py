@@ -1,4 +1,4 @@
-"""Add the results for new clients to a run's assessment, if its data are meant for folds of clients (ADR 62)."""
+"""Add the results for new clients to a run's assessment, if its data are meant for folds of clients (ADR 61)."""
 
 import math
 import time

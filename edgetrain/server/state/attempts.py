@@ -1,4 +1,4 @@
-"""The ended attempts of a task's schedules, and one row that sums them up, so that no reader needs them all (ADR 88)."""
+"""The ended attempts of a task's schedules, and one row that sums them up, so that no reader needs them all (ADR 86)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Choose how a run without rounds measures a version whose task may have changed (ADR 67). Importing this module imports NumPy."""
+"""Choose how a run without rounds measures a version whose task may have changed (ADR 65). Importing this module imports NumPy."""
 
 from edgetrain import keys
 from edgetrain.common.text.names import listed

@@ -1,4 +1,4 @@
-"""The rows of schedules, and of the times in which they need devices (ADR 88)."""
+"""The rows of schedules, and of the times in which they need devices (ADR 86)."""
 
 import json
 import logging

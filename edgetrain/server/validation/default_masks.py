@@ -1,4 +1,4 @@
-"""Mask a learner's sums unless the input, the deployment or the size of a round rules that out (docs/adr/0079)."""
+"""Mask a learner's sums unless the input, the deployment or the size of a round rules that out (docs/adr/0074)."""
 
 from typing import Final
 

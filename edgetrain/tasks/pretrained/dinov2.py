@@ -1,4 +1,4 @@
-"""DINOv2-small as a model of Keras's own layers (ADR 90). Importing this module imports TensorFlow.
+"""DINOv2-small as a model of Keras's own layers (ADR 52). Importing this module imports TensorFlow.
 
 M. Oquab and others: "DINOv2: Learning Robust Visual Features without Supervision" (TMLR 2024).
 

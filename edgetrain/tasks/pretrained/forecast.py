@@ -1,4 +1,4 @@
-"""The model of a forecast: fixed features of a window, and one layer that `Linear` solves (ADR 82).
+"""The model of a forecast: fixed features of a window, and one layer that `Linear` solves (ADR 81).
 
 Every channel is measured from its last value, in units of its usual change in the window. So no scale comes from other data.
 """

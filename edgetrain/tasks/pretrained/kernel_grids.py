@@ -1,4 +1,4 @@
-"""Round kernels so that both int8 and float16 hold them exactly, and recognise such kernels in a file (ADR 90).
+"""Round kernels so that both int8 and float16 hold them exactly, and recognise such kernels in a file (ADR 52).
 
 All weights of an output channel are multiples of one step. A level has 7 bits and a step 4, which together are the 11 of float16.
 """

@@ -1,4 +1,4 @@
-"""Fixed features of a window of sensor readings: statistics, spectra and random kernels (ADR 82).
+"""Fixed features of a window of sensor readings: statistics, spectra and random kernels (ADR 81).
 
 The kernels follow the idea of MiniRocket (Dempster et al. 2021). Their thresholds come from a seed, and so reveal no example.
 """

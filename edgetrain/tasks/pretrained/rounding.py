@@ -1,4 +1,4 @@
-"""Round the output of frozen layers inside the model, so that hosts store it in bytes without loss (ADR 92)."""
+"""Round the output of frozen layers inside the model, so that hosts store it in bytes without loss (ADR 27)."""
 
 from typing import Any, Final
 

@@ -1,1 +1,1 @@
-"""A linear layer on frozen features, solved in one round (docs/adr/0077)."""
+"""A linear layer on frozen features, solved in one round (docs/adr/0074)."""

@@ -1,4 +1,4 @@
-"""Measure a solved last layer on new clients: each fold of clients tests the layer that the others' sums give (ADR 62)."""
+"""Measure a solved last layer on new clients: each fold of clients tests the layer that the others' sums give (ADR 61)."""
 
 import hashlib
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Promotion: change the version of a task that endpoints serve (docs/adr/0042). Promoting an earlier version rolls back.
+"""Promotion: change the version of a task that endpoints serve (docs/adr/0008). Promoting an earlier version rolls back.
 
 Containers follow the pointer `models/<task>/served.json`. So a promotion tests the version, and then writes the pointer, on condition that
 no other process has changed it meanwhile. Every function may be called twice, also concurrently: work that is done already is accepted.

@@ -117,7 +117,7 @@ def import_table(path, client=None, label=None, *ignored):
 @pytest.mark.slow
 @pytest.mark.tensorflow
 def test_real_clients_get_few_notes_and_planted_faults_are_found(tmp_path, monkeypatch):
-    """ADR 75 has the figures."""
+    """ADR 54 has the figures."""
     heart, paths = real("heart"), {name: real(name) for name in UNSEEN}
     monkeypatch.chdir(tmp_path)
     hospitals = import_table(heart)
