@@ -139,7 +139,7 @@ def _check_own_parameters(template: Mapping[str, Any]) -> Iterator[str]:
 def _check_function(stack: SynthesisedStack, properties: Properties) -> Iterator[str]:
     """Yield a message for each AWS limit that a Lambda function breaks: memory, timeout, description, environment, layers and size."""
     yield from _check_range(
-        "MemorySize", properties.get("MemorySize"), limits.LAMBDA_LEAST_MEMORY_MB, limits.LAMBDA_MEMORY_MB
+        "MemorySize", properties.get("MemorySize"), limits.LAMBDA_MIN_MEMORY_MB, limits.LAMBDA_MEMORY_MB
     )
     yield from _check_range("Timeout", properties.get("Timeout"), 1, limits.LAMBDA_TIMEOUT_SECONDS)
     yield from _check_maximum(

@@ -28,7 +28,7 @@ from edgetrain.sdk.models.converted_detr import detr_files
 from edgetrain.tasks.builtin.objects import pretrained_files
 
 #: AP counts doubtful detections, too.
-LOWEST_SCORE: Final = 0.01
+MIN_SCORE: Final = 0.01
 #: Classes of Open Images that COCO has under another name. The other names are compared in lower case.
 COCO_NAMES: Final = {
     "Cattle": "cow",
@@ -62,7 +62,7 @@ def measure(model: Path, folder: Path, split: str) -> Figures:
         results, began = [], time.process_time()
         for number, image in truth.imgs.items():
             decoded = read_image((folder / split / image["file_name"]).read_bytes())
-            for found in detector.detect(decoded.rgb, min_score=LOWEST_SCORE):
+            for found in detector.detect(decoded.rgb, min_score=MIN_SCORE):
                 left, top = found.xmin * decoded.width, found.ymin * decoded.height
                 box = [left, top, found.xmax * decoded.width - left, found.ymax * decoded.height - top]
                 if (category := categories[found.label]) is not None:

@@ -70,7 +70,7 @@ ALONE: Final = 50
 JOINING: Final = 8
 WINDOW: Final = 10
 #: Devices wait longer after each failed attempt; the benchmark limits this more strictly.
-LONGEST_PAUSE: Final = 15
+MAX_PAUSE: Final = 15
 #: Much longer than a round takes.
 ROUND_SECONDS: Final = 1_800
 AVAILABILITY: Final = Availability(examples=10)
@@ -87,7 +87,7 @@ class Times:
 
     def of(self, kind: str, ask: Callable[[], T]) -> T:
         """Return the result of `ask`, repeated until there is an answer, with growing pauses as on devices."""
-        pauses = Pauses(RETRY_SECONDS, LONGEST_PAUSE)
+        pauses = Pauses(RETRY_SECONDS, MAX_PAUSE)
         while True:
             began = time.monotonic()
             try:

@@ -25,7 +25,7 @@ IDENTIFIER: Final = b"TFL3"
 ALIGNMENT: Final = 16
 INT8_LEVELS: Final = 127
 #: The scale of a channel whose weights are all 0: LiteRT refuses a scale of 0.
-SMALLEST_SCALE: Final = 1e-12
+MIN_SCALE: Final = 1e-12
 
 
 @dataclass(frozen=True)
@@ -138,5 +138,5 @@ class ModelWriter:
 def channel_scales(kernel: Array, axis: int = 0) -> Array:
     """Return the least scale with which each output channel of a kernel fits into int8. The result has the kernel's number of axes."""
     largest = np.abs(kernel).max(axis=tuple(other for other in range(kernel.ndim) if other != axis), keepdims=True)
-    scales: Array = np.maximum(largest / INT8_LEVELS, SMALLEST_SCALE).astype(np.float32)
+    scales: Array = np.maximum(largest / INT8_LEVELS, MIN_SCALE).astype(np.float32)
     return scales

@@ -9,7 +9,7 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.client_sides import AUXILIARY, ClientHalf, GroupShape
 from edgetrain.contracts.privacy.clients import MAX_CLIP_NORM
-from edgetrain.contracts.privacy.examples import SMALLEST, ExamplePrivacy, ExamplePrivacySettings
+from edgetrain.contracts.privacy.examples import MIN_NORM_OR_RATE, ExamplePrivacy, ExamplePrivacySettings
 from edgetrain.contracts.scaling import SCALING, SCALING_ROWS, Scaling
 from edgetrain.contracts.tunable import OwnValues
 
@@ -224,7 +224,7 @@ class DpSgd(Contract):
         default=3, ge=0, description="The first rounds, which measure how to centre and scale the inputs and labels."
     )
     clients_per_round: int = Field(default=100, ge=1, le=limits.MAX_COHORT)
-    clip_norm: float = Field(default=2.0, ge=SMALLEST, le=MAX_CLIP_NORM)
+    clip_norm: float = Field(default=2.0, ge=MIN_NORM_OR_RATE, le=MAX_CLIP_NORM)
     server_learning_rate: float = Field(default=0.05, gt=0, le=10)
     final: float = Field(
         default=0.5, ge=0, le=1, description="The server's learning rate falls by a cosine to this share of it."
@@ -273,7 +273,7 @@ class RunDefaults(Contract):
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     momentum: float | None = Field(default=None, ge=0, lt=1)
     strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
-    sampling_rate: float | None = optional("For runs with `example_privacy`.", ge=SMALLEST, le=1)
+    sampling_rate: float | None = optional("For runs with `example_privacy`.", ge=MIN_NORM_OR_RATE, le=1)
     clients_per_round: int | None = optional("Fewer if the data have fewer.", ge=1, le=limits.MAX_COHORT)
     max_device_examples: int | None = optional(ge=1, le=limits.DEFAULT_MAX_EXAMPLES)
     fedsgd: FedSgd | None = optional("Replaces the other defaults, unless a setting of the run conflicts with it.")

@@ -16,7 +16,7 @@ from edgetrain.ids import is_id
 from edgetrain.tasks.partition import dirichlet, groups_of, iid
 
 SPREAD_SEED: Final = 0
-LONGEST: Final = 60
+MAX_LENGTH: Final = 60
 #: Hex digits of the hash in an id.
 DIGITS: Final = 10
 RENAMED: Final = "Client ids, which reports and `data erase` use"
@@ -31,10 +31,10 @@ def client_id(name: str) -> str:
         return name
     letters = unicodedata.normalize("NFKD", name)
     readable = re.sub(r"[^A-Za-z0-9]+", "-", letters.encode("ascii", "ignore").decode()).strip("-")
-    if 0 < len(readable) <= LONGEST and not any(map(_is_of_another_script, letters)):
+    if 0 < len(readable) <= MAX_LENGTH and not any(map(_is_of_another_script, letters)):
         return readable
     digest = hashlib.sha256(unicodedata.normalize("NFC", name).encode(errors="surrogatepass")).hexdigest()
-    return f"{readable[: LONGEST - DIGITS] or 'client'}-{digest[:DIGITS]}"
+    return f"{readable[: MAX_LENGTH - DIGITS] or 'client'}-{digest[:DIGITS]}"
 
 
 def client_ids(names: Iterable[str], remarks: Remarks | None = None) -> Mapping[str, str]:

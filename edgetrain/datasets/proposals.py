@@ -56,7 +56,7 @@ TEXT_WIDTHS: Final = {6: 64, 32: 128}
 MAX_STEPS: Final = 200
 MAX_EPOCHS: Final = 20
 BATCH: Final = 20
-LARGEST_BATCH: Final = 256
+MAX_BATCH: Final = 256
 DECAY: Final = 0.5
 #: Replaces DECAY if classes are rare, with the effective number of weighted rows (benchmarks/README.md#public-tables).
 RARE_DECAY: Final = 1.5
@@ -381,7 +381,7 @@ def _format_client_settings(survey: TableSurvey, network: Network, *, knows_rows
     If the number of rows is unknown or must not show, each client takes the same number of steps.
     """
     client_rows = survey.rows / survey.clients
-    batch = min(max(network.batch, 2 ** round(math.log2(client_rows / MAX_STEPS))), LARGEST_BATCH)
+    batch = min(max(network.batch, 2 ** round(math.log2(client_rows / MAX_STEPS))), MAX_BATCH)
     epochs = min(max(1, round(network.steps / math.ceil(client_rows / batch))), MAX_EPOCHS)
     larger = f"program_batch = {batch}\n" if batch != BATCH else ""
     duration = f"epochs={epochs}" if knows_rows else f"steps={network.steps}"

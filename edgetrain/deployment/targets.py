@@ -19,9 +19,9 @@ AWS_PYTHON: Final = "3.13"
 #: Amazon Linux 2023's glibc: wheels for newer ones do not load there.
 AWS_GLIBC: Final = (2, 34)
 #: The newest tag in use: every package that we need has wheels with it or an older one.
-NEWEST_MANYLINUX: Final = (2, 28)
+MAX_MANYLINUX: Final = (2, 28)
 #: The oldest tag that is still common (manylinux2014). pip takes tags literally, so all tags in between are listed.
-OLDEST_MANYLINUX: Final = (2, 17)
+MIN_MANYLINUX: Final = (2, 17)
 
 #: Lambda's name of an architecture -> its name in platform tags.
 MACHINES: Final[dict[Architecture, str]] = {"x86_64": "x86_64", "arm64": "aarch64"}
@@ -66,7 +66,7 @@ def make_target(name: str, architecture: str | None = None) -> Target:
 def aws_target(architecture: Architecture) -> Target:
     """Return the target for Lambda on AWS."""
     machine = MACHINES[architecture]
-    oldest, newest = OLDEST_MANYLINUX[1], NEWEST_MANYLINUX[1]
+    oldest, newest = MIN_MANYLINUX[1], MAX_MANYLINUX[1]
     platforms = [f"manylinux_2_{minor}_{machine}" for minor in range(newest, oldest - 1, -1)]
     return Target(
         name="aws",

@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.common.array_types import Float32
 from edgetrain.contracts import AUXILIARY, NormStatistics, NumberFormat, TaskSpec
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
-from edgetrain.federated.sums.large_numbers import LARGEST_WHOLE, compute_split_unit
+from edgetrain.federated.sums.large_numbers import MAX_WHOLE, compute_split_unit
 
 #: Parameters processed at once: enough to amortise the calls, while their float64 block stays in a core's second-level cache.
 BLOCK: Final = 1 << 16
@@ -23,9 +23,7 @@ def compute_value_bound(name: str, statistics: Collection[str], number_format: N
     the magnitude of the data. They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     return (
-        LARGEST_WHOLE * compute_split_unit(number_format) / examples
-        if name in statistics
-        else number_format.max_abs_delta
+        MAX_WHOLE * compute_split_unit(number_format) / examples if name in statistics else number_format.max_abs_delta
     )
 
 

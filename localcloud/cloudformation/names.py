@@ -11,7 +11,7 @@ from localcloud.place import ACCOUNT, PARTITION, REGION
 
 SUFFIX: Final = 12
 #: Type -> maximum length of a name in its service.
-LONGEST: Final = {
+MAX_LENGTHS: Final = {
     "AWS::S3::Bucket": 63,
     "AWS::IAM::Role": 64,
     "AWS::Lambda::Function": 64,
@@ -64,7 +64,7 @@ def physical_name(kind: str, of_stack: str, logical_id: str, generation: int) ->
     """Return a name such as `stack-logicalid-0123456789ab`, cut to the service's maximum length."""
     name = of_stack.split("/")[1]
     suffix = _digest(of_stack, logical_id, str(generation))[:SUFFIX]
-    longest = LONGEST.get(kind, 128)
+    longest = MAX_LENGTHS.get(kind, 128)
     room = longest - SUFFIX - 1
     prefix = f"{name}-{logical_id}"
     if len(prefix) > room:

@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import Final
 
 #: Sizes in bytes between which CloudFront compresses.
-SMALLEST, LARGEST = 1_000, 10_000_000
+MIN_BYTES, MAX_BYTES = 1_000, 10_000_000
 STATUSES: Final = (200, 403, 404)
 LEVEL: Final = 6
 #: Types from CloudFront's list that occur on a web site.
@@ -37,7 +37,7 @@ def is_compressible(status: int, headers: Mapping[str, str], size: int) -> bool:
     return (
         status in STATUSES
         and kind in TYPES
-        and SMALLEST <= size <= LARGEST
+        and MIN_BYTES <= size <= MAX_BYTES
         and "content-encoding" not in headers
         and "content-length" in headers
     )

@@ -43,7 +43,7 @@ class Concurrency:
         Raises:
             InvocationError: too little would be left for other functions. An account with a small quota can reserve nothing.
         """
-        least = min(self.quota, limits.LAMBDA_LEAST_UNRESERVED)
+        least = min(self.quota, limits.LAMBDA_MIN_UNRESERVED)
         if wanted > before and self.unreserved() + before - wanted < least:
             raise InvocationError(
                 "InvalidParameterValueException",

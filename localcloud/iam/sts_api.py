@@ -28,11 +28,11 @@ TAG_VALUE: Final = re.compile(r"[\w\s.:/=+\-@]{0,256}")
 MAX_TAGS: Final = 50
 MAX_POLICY_CHARACTERS: Final = 2048
 MAX_POLICIES: Final = 10
-SHORTEST_SECONDS: Final = 900
-LONGEST_SECONDS: Final = 43_200
+MIN_SECONDS: Final = 900
+MAX_SECONDS: Final = 43_200
 #: Maximum duration of a session in seconds when one role assumes another.
 CHAINED_SECONDS: Final = 3600
-LONGEST_USER_SECONDS: Final = 129_600
+MAX_USER_SECONDS: Final = 129_600
 #: Operations for which moto would issue credentials to anyone.
 NOT_HERE: Final = ("AssumeRoleWithWebIdentity", "AssumeRoleWithSAML", "GetFederationToken", "AssumeRoot")
 
@@ -104,7 +104,7 @@ class StsApi:
     def _session_token(self, caller: Caller, _: Request, form: Mapping[str, str]) -> dict[str, Any]:
         if caller.principal.role_arn:
             raise Denied("Cannot call GetSessionToken with session credentials")
-        seconds = _between(form, LONGEST_SECONDS, LONGEST_USER_SECONDS)
+        seconds = _between(form, MAX_SECONDS, MAX_USER_SECONDS)
         return {"Credentials": _credentials(self._sessions.create(caller.principal, seconds))}
 
     def _session_of(self, request: Request) -> Session | None:
@@ -164,7 +164,7 @@ def _tags(form: Mapping[str, str], before: Session | None) -> tuple[dict[str, st
 
 
 def _seconds(form: Mapping[str, str], role: Role, *, is_chained: bool) -> int:
-    seconds = _between(form, min(3600, role.max_session_seconds), LONGEST_SECONDS)
+    seconds = _between(form, min(3600, role.max_session_seconds), MAX_SECONDS)
     if is_chained and seconds > CHAINED_SECONDS:
         raise StsError(
             "ValidationError",
@@ -179,8 +179,8 @@ def _seconds(form: Mapping[str, str], role: Role, *, is_chained: bool) -> int:
 
 def _between(form: Mapping[str, str], default: int, longest: int) -> int:
     written = form.get("DurationSeconds", str(default))
-    if not written.isdecimal() or not SHORTEST_SECONDS <= int(written) <= longest:
-        raise _invalid(written, "durationSeconds", f"Member must have value between {SHORTEST_SECONDS} and {longest}")
+    if not written.isdecimal() or not MIN_SECONDS <= int(written) <= longest:
+        raise _invalid(written, "durationSeconds", f"Member must have value between {MIN_SECONDS} and {longest}")
     return int(written)
 
 

@@ -10,7 +10,7 @@ from localcloud.s3.blobs import Blob, BlobStore
 from localcloud.s3.errors import S3Error, body_hash_mismatch, invalid_request
 from localcloud.wsgi import CHUNK, Request
 
-LONGEST_LINE: Final = 4096
+MAX_LINE_BYTES: Final = 4096
 
 
 @dataclass(frozen=True)
@@ -118,7 +118,7 @@ class _Lines:
         """Return the next line without its end, empty at the end of the body."""
         while b"\n" not in self._held:
             piece = next(self._pieces, b"")
-            if not piece or len(self._held) > LONGEST_LINE:
+            if not piece or len(self._held) > MAX_LINE_BYTES:
                 break
             self._held += piece
         end = self._held.find(b"\n")

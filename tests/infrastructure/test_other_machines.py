@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.cli.doctor.machine import OLDEST_MACOS, PYTHONS
+from edgetrain.cli.doctor.machine import MIN_MACOS, PYTHONS
 from edgetrain.deployment.packaging.layers import WHEEL_LAYERS, kept_files, lock_file
 from edgetrain.deployment.packaging.wheels import LOCKED
 from edgetrain.deployment.uv import uv_command, uv_environment
@@ -28,7 +28,7 @@ def uv_pip(*words: str | Path, platform: str, minor: int = PYTHONS[-1]) -> str:
     done = subprocess.run(
         uv_command("pip", *map(str, words), *machine, *FROM_SOURCE[platform]),
         cwd=PROJECT,
-        env={**uv_environment(), "MACOSX_DEPLOYMENT_TARGET": f"{OLDEST_MACOS[0]}.0"},
+        env={**uv_environment(), "MACOSX_DEPLOYMENT_TARGET": f"{MIN_MACOS[0]}.0"},
         capture_output=True,
         text=True,
         check=False,

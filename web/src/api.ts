@@ -5,7 +5,7 @@ import type { LabelledBox } from "./correction/geometry";
 import type { Detection } from "./detection/boxes";
 import { Failure, type Kinds, networkFailure, replyFailure } from "./failures";
 import type { Size } from "./image";
-import { LOWEST_SCORE, MAX_DETECTIONS, NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
+import { MAX_DETECTIONS, MIN_SCORE, NAME_CHARACTERS, REQUEST_MILLISECONDS } from "./limits";
 
 /** Provides the access token for requests. */
 export interface Signer {
@@ -85,7 +85,7 @@ export class Api {
   async detect(task: string, name: string, file: string): Promise<ServiceResult> {
     const query = new URLSearchParams({
       task,
-      min_score: String(LOWEST_SCORE),
+      min_score: String(MIN_SCORE),
       max_detections: String(MAX_DETECTIONS),
     });
     const started = performance.now();

@@ -16,7 +16,7 @@ export const SOUND_FILE_SAMPLES = 43_200_000;
 /** A larger model is not downloaded: it would be too slow in a browser, and need too much of a phone's memory. */
 export const MODEL_BYTES = 30_000_000;
 /** Minimum score that is requested from the detectors. The slider only hides detections that were received. */
-export const LOWEST_SCORE = 0.2;
+export const MIN_SCORE = 0.2;
 /** An idle endpoint needs time to start. After this time, the page says so. */
 export const PATIENCE_MILLISECONDS = 4_000;
 /** Timeout of a request. API Gateway itself gives up after 30 s. */

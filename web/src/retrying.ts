@@ -4,7 +4,7 @@ import { type Failure, type FailureKind, failureOf } from "./failures";
 
 const TEMPORARY: ReadonlySet<FailureKind> = new Set(["offline", "unreachable", "slow", "busy", "too-many"]);
 /** Seconds before a retry if the service does not specify them: the first time, and at most. */
-const [FIRST_PAUSE, LONGEST_PAUSE] = [5, 60];
+const [FIRST_PAUSE, MAX_PAUSE] = [5, 60];
 
 export type Pause = (seconds: number, signal: AbortSignal) => Promise<void>;
 
@@ -32,7 +32,7 @@ export async function poll(
       if (!isTemporary(failure)) {
         throw failure;
       }
-      seconds = failure.facts.seconds ?? Math.min(FIRST_PAUSE * 2 ** failures, LONGEST_PAUSE);
+      seconds = failure.facts.seconds ?? Math.min(FIRST_PAUSE * 2 ** failures, MAX_PAUSE);
       failures += 1;
       disconnected(failure);
     }

@@ -12,7 +12,7 @@ import type { DeviceResult } from "./device/messages";
 import { latestModel, type Progress, type StoredModel } from "./device/store";
 import { Failure, failureOf } from "./failures";
 import { base64Of, imageOfFile, imageOfVideo, type PreparedImage } from "./image";
-import { LOWEST_SCORE, PATIENCE_MILLISECONDS } from "./limits";
+import { MIN_SCORE, PATIENCE_MILLISECONDS } from "./limits";
 import { Controls } from "./page/controls";
 import { block } from "./page/elements";
 import type { Notice } from "./page/notice";
@@ -287,7 +287,7 @@ export class See {
     }
     const stillWanted = () => current() && device === this.#device;
     try {
-      const result = await device.detect(blob, LOWEST_SCORE);
+      const result = await device.detect(blob, MIN_SCORE);
       if (stillWanted()) {
         this.#deviceResult = result;
         this.#draw();

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Api, type PendingCorrection } from "../src/api";
-import { dragged, type Grip, gripAt, SHORTEST, spanned, withEdge } from "../src/correction/geometry";
+import { dragged, type Grip, gripAt, MIN_SIDE, spanned, withEdge } from "../src/correction/geometry";
 import type { Box } from "../src/detection/boxes";
 import { Failure } from "../src/failures";
 import { pendingWords, sentWords } from "../src/page/words";
@@ -31,7 +31,7 @@ test.each<[string, Grip, number, number, number[]]>([
   ["the whole box, up to the image's edge", { x: 0, y: 0 }, 9, -9, [0.6, 0, 1, 0.4]],
   ["a corner", { x: 1, y: 1 }, 0.1, 0.1, [0.2, 0.4, 0.7, 0.9]],
   ["only one edge", { x: -1, y: 0 }, -0.1, 0.3, [0.1, 0.4, 0.6, 0.8]],
-  ["an edge, up to the opposite one", { x: 0, y: -1 }, 0.3, 0.9, [0.2, 0.8 - SHORTEST, 0.6, 0.8]],
+  ["an edge, up to the opposite one", { x: 0, y: -1 }, 0.3, 0.9, [0.2, 0.8 - MIN_SIDE, 0.6, 0.8]],
   ["an edge, up to the image's", { x: 1, y: 0 }, 9, 0, [0.2, 0.4, 1, 0.8]],
 ])("the pointer moves %s", (_, grip, x, y, expected) => {
   expect(rounded(dragged(BOX, grip, { x, y }))).toEqual(expected);
@@ -39,7 +39,7 @@ test.each<[string, Grip, number, number, number[]]>([
 
 test("a box is drawn from any corner, and has an area even at the image's edge", () => {
   expect(rounded(spanned({ x: 0.6, y: 0.8 }, { x: 0.2, y: 0.4 }))).toEqual([0.2, 0.4, 0.6, 0.8]);
-  expect(rounded(spanned({ x: 1.2, y: -0.5 }, { x: 1, y: 0 }))).toEqual([1 - SHORTEST, 0, 1, SHORTEST]);
+  expect(rounded(spanned({ x: 1.2, y: -0.5 }, { x: 1, y: 0 }))).toEqual([1 - MIN_SIDE, 0, 1, MIN_SIDE]);
 });
 
 test("an edge moves to the typed position, within its limits", () => {

@@ -20,7 +20,7 @@ from edgetrain.common.application.node import node_environment
 from edgetrain.common.application.places import application_dir, is_application, project_dir
 from edgetrain.common.installation import OF_TASKS, OF_THE_CLOUD, install_command, unsupported_versions
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler
-from edgetrain.deployment.targets import AWS_PYTHON, NEWEST_MANYLINUX
+from edgetrain.deployment.targets import AWS_PYTHON, MAX_MANYLINUX
 from edgetrain.errors import EdgetrainError, UsageError
 from edgetrain.models.runtime.native.library import MACHINES
 from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
@@ -28,7 +28,7 @@ from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
 #: Minor versions of Python 3 (pyproject.toml, README).
 PYTHONS: Final = range(11, 14)
 #: The oldest macOS for which all locked packages have wheels.
-OLDEST_MACOS: Final = (14,)
+MIN_MACOS: Final = (14,)
 #: Free space that a day's work needs, and the minimum for unpacking the application.
 DISK_WANTED, DISK_NEEDED = 2_048 * limits.MIB, 300 * limits.MIB
 #: Package -> the feature that needs it.
@@ -99,10 +99,10 @@ def _system() -> Finding:
     """Check that Edgetrain's packages exist for this system. Windows and Intel Macs are refused before any command starts."""
     machine = platform.machine()
     if sys.platform == "darwin":
-        name, version, oldest = "macOS", platform.mac_ver()[0], OLDEST_MACOS
+        name, version, oldest = "macOS", platform.mac_ver()[0], MIN_MACOS
         found = f"macOS {version} on {machine}"
     else:
-        (name, version), oldest = platform.libc_ver(), NEWEST_MANYLINUX
+        (name, version), oldest = platform.libc_ver(), MAX_MANYLINUX
         found = f"Linux on {machine}, " + (f"{name} {version}" if name else "without glibc")
     if machine not in MACHINES or sys.maxsize < 2**32:
         return fail("system", found, "use a 64-bit system and Python, on x86-64 or arm64")

@@ -359,7 +359,7 @@ def enrol(http: Http, api: str, code: str, key: PrivateKey, wake: str | None = N
 
 def _describe_interval(every: float | None) -> dict[str, str]:
     """Return the header that names a polling interval, if there is one."""
-    return {} if every is None else {"X-Poll-Seconds": f"{min(every, limits.DEVICE_LONGEST_POLL_SECONDS):g}"}
+    return {} if every is None else {"X-Poll-Seconds": f"{min(every, limits.DEVICE_MAX_POLL_SECONDS):g}"}
 
 
 def _describe_runtimes() -> dict[str, str]:

@@ -53,7 +53,7 @@ class Pauses:
     def follow_request(self, seconds: float) -> float:
         """Return the next pause if the API requested one: `seconds` up to a day, and at random slightly more."""
         self.failed = 0
-        return min(seconds, limits.DEVICE_LONGEST_POLL_SECONDS) * self.chance(1, 1 + limits.DEVICE_JITTER)
+        return min(seconds, limits.DEVICE_MAX_POLL_SECONDS) * self.chance(1, 1 + limits.DEVICE_JITTER)
 
 
 class Runner:

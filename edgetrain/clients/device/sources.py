@@ -123,8 +123,8 @@ def choose_source(
         video.refuse_video("--camera" if input_ is None else "--input", text)
     if fps is not None and (camera is None or is_folder or once):
         raise UsageError("--fps is for a live camera: expected --camera with a URL, - or an image file, and no --once")
-    if fps is not None and not limits.DEVICE_LEAST_FPS <= fps < math.inf:
-        raise UsageError(f"--fps is {fps:g}: expected images a second, at least {limits.DEVICE_LEAST_FPS:.5f}")
+    if fps is not None and not limits.DEVICE_MIN_FPS <= fps < math.inf:
+        raise UsageError(f"--fps is {fps:g}: expected images a second, at least {limits.DEVICE_MIN_FPS:.5f}")
     if resume and not is_folder:
         raise UsageError("--resume is for a folder: expected one as --input or --camera")
     if path is not None and is_folder:

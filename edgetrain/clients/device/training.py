@@ -69,7 +69,7 @@ from edgetrain.storage.folder import DurableFolder
 #: Pause before the first retry while the network is down; it doubles.
 RETRY_SECONDS: Final = 1.0
 #: The longest pause, in seconds, between retries of an upload: a round is waiting for it.
-LONGEST_PAUSE: Final = 60
+MAX_PAUSE: Final = 60
 #: The API's code for an update that arrives after its round has ended.
 LATE: Final = "update_late"
 PLAIN_SUMS: Final = (
@@ -395,7 +395,7 @@ class Trainer:
 
     def _retry_until(self, until: float, ask: Callable[[], Result]) -> Result:
         """Return the result of `ask`; retry while the network is down, and one last time at the end."""
-        pauses = Pauses(RETRY_SECONDS, LONGEST_PAUSE)
+        pauses = Pauses(RETRY_SECONDS, MAX_PAUSE)
         while True:
             try:
                 return ask()

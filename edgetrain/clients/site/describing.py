@@ -20,9 +20,9 @@ from edgetrain.common.text.names import plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SiteColumns, SiteData, TallyQuestion
 from edgetrain.contracts.sites.descriptions import (
-    LONGEST_WORD,
     MAX_BYTES,
     MAX_COLUMNS,
+    MAX_WORD_LENGTH,
     MAX_WORDS,
     ColumnQuestion,
     SiteColumn,
@@ -43,10 +43,10 @@ from edgetrain.inputs.tables.values import DateRule, read_seconds
 #: A column's position in each of the site's tables.
 Cells = Sequence[tuple[Table, int]]
 #: The sum of the squares of larger numbers may not fit into a tally.
-LARGEST: Final = 1e19
+MAX_MAGNITUDE: Final = 1e19
 TOO_LARGE: Final = (
     f"the tables have too many columns or words to be described: expected at most {MAX_COLUMNS} columns, names of at most "
-    f"{LONGEST_WORD} characters, and {MAX_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
+    f"{MAX_WORD_LENGTH} characters, and {MAX_BYTES:,} bytes of names and frequent words; leave some out with ignore_column"
 )
 
 
@@ -201,7 +201,7 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     if not is_listed and (why := identifiers.by_words(found.values)):
         return other._replace(withheld=why)
     groups = groups_of_words(_words(cells, min_group), survey.gaps, min_group)
-    words = sorted(word for word in groups.words if 0 < len(word) <= LONGEST_WORD)[:MAX_WORDS]
+    words = sorted(word for word in groups.words if 0 < len(word) <= MAX_WORD_LENGTH)[:MAX_WORDS]
     named = replace(groups, words={word: groups.words[word] for word in words})
     return Described(SiteColumn(name=name, kind="words", words=words), named)
 
@@ -215,9 +215,9 @@ def _parts_of_dates(seconds: Numbers, years: Groups, min_group: int) -> tuple[st
 
 def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Described:
     groups = groups_of_numbers(values, gaps, min_group)
-    if (np.abs(groups.means) >= LARGEST).any():
+    if (np.abs(groups.means) >= MAX_MAGNITUDE).any():
         raise DataFileInvalid(
-            f"{found.name} has a number of {LARGEST:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
+            f"{found.name} has a number of {MAX_MAGNITUDE:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
         )
     if len(groups.different) > MAX_WHOLE or (groups.different % 1).any():
         return Described(

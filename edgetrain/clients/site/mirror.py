@@ -18,7 +18,7 @@ RECORD: Final = ".edgetrain-mirror.json"
 COPIES: Final = 8
 #: A file takes whole blocks of the disk, and its name has at most this many bytes.
 BLOCK: Final = 4096
-LONGEST_NAME: Final = 255
+MAX_NAME_BYTES: Final = 255
 
 
 def mirror(store: ObjectStore, prefix: str, folder: Path) -> str:
@@ -66,11 +66,11 @@ def data_objects(store: ObjectStore, prefix: str) -> dict[str, ListedObject]:
     for name, one in objects.items():
         parts = name.split("/")
         if name == RECORD or any(
-            part in ("", ".", "..") or "\0" in part or len(part.encode()) > LONGEST_NAME for part in parts
+            part in ("", ".", "..") or "\0" in part or len(part.encode()) > MAX_NAME_BYTES for part in parts
         ):
             raise DataFileInvalid(
                 f"the key {one.key!r} is not a valid path below {below}: rename the object, without `//`, `./` and `../`, and with names "
-                f"of at most {LONGEST_NAME} bytes"
+                f"of at most {MAX_NAME_BYTES} bytes"
             )
         if any(str(parent) in objects for parent in PurePosixPath(name).parents):
             raise DataFileInvalid(f"a folder of the key {one.key!r} is also the key of an object: rename one of them")

@@ -13,7 +13,7 @@ from edgetrain.common.text.remarks import Remarks
 from edgetrain.common.text.values import ANSWERS
 
 #: How many characters of a label an error message shows.
-LONGEST: Final = 40
+MAX_SHOWN_LENGTH: Final = 40
 OTHER_CLASSES: Final = "of classes that the task does not have"
 
 
@@ -95,7 +95,9 @@ class Classes:
 
     def refusal(self, label: object) -> str:
         """Return the end of an error message: the label, the classes, and a hint if labels seem to count from 1."""
-        shown = repr(label if not isinstance(label, str) or len(label) <= LONGEST else f"{label[:LONGEST]}...")
+        shown = repr(
+            label if not isinstance(label, str) or len(label) <= MAX_SHOWN_LENGTH else f"{label[:MAX_SHOWN_LENGTH]}..."
+        )
         past = _value(str(label)) == len(self._names) and not self._only_names
         hint = " (classes are numbered from 0)" if past else ""
         if self._is_yes_first and _value(str(label)) in (0, 1):

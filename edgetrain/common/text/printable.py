@@ -10,7 +10,7 @@ UNFIT: Final = re.compile(
 #: Line ends of other systems. A terminal takes a lone carriage return for "overwrite this line".
 LINE_ENDS: Final = re.compile("\r\n?")
 REPLACEMENT: Final = "\ufffd"
-LONGEST_NOTE: Final = 800
+MAX_NOTE_LENGTH: Final = 800
 #: The first ten entries of a longer list of lines or rows, and the others.
 MANY_LINES: Final = re.compile(r"\b((?:lines|rows) \d[\d-]*(?:, \d[\d-]*){9})((?:, \d+(?:-\d+)?(?=[,)]|$))+)")
 #: The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores our quotes.
@@ -31,7 +31,9 @@ def shortened(note: str) -> str:
     """Cut a note about data that lists too much for a terminal."""
     note = MANY_LINES.sub(lambda found: f"{found[1]} and {count_lines(found[2]):,} more", note)
     return (
-        note if len(note) <= LONGEST_NOTE else f"{note[:LONGEST_NOTE]} ... (--json, or `notes` in Python, has the rest)"
+        note
+        if len(note) <= MAX_NOTE_LENGTH
+        else f"{note[:MAX_NOTE_LENGTH]} ... (--json, or `notes` in Python, has the rest)"
     )
 
 

@@ -15,14 +15,16 @@ MAX_EXAMPLE_EPSILON: Final = 50
 MIN_BUDGET: Final = 0.1
 SAMPLING_RATE: Final = 0.1
 #: The smallest clip norm and sampling rate.
-SMALLEST: Final = 1e-6
+MIN_NORM_OR_RATE: Final = 1e-6
 
 
 class ExamplePrivacy(Contract):
     """DP-SGD at a client. With the number of steps, it determines what an update reveals about one example."""
 
     clip_norm: float = Field(
-        ge=SMALLEST, le=MAX_CLIP_NORM, description="An example's gradient is scaled down to this norm if it is longer."
+        ge=MIN_NORM_OR_RATE,
+        le=MAX_CLIP_NORM,
+        description="An example's gradient is scaled down to this norm if it is longer.",
     )
     noise_multiplier: float = Field(
         ge=MIN_EXAMPLE_NOISE,
@@ -30,7 +32,9 @@ class ExamplePrivacy(Contract):
         description="Standard deviation of the noise in each step's sum of gradients, as a multiple of the clip norm.",
     )
     sampling_rate: float = Field(
-        ge=SMALLEST, le=1, description="Probability that an example is in a step's batch. It replaces `batch_size`."
+        ge=MIN_NORM_OR_RATE,
+        le=1,
+        description="Probability that an example is in a step's batch. It replaces `batch_size`.",
     )
 
 
@@ -51,10 +55,13 @@ class ExamplePrivacySettings(Contract):
     )
     delta: float = Field(default=DEFAULT_DELTA, gt=0, le=0.01)
     clip_norm: float = Field(
-        default=1.0, ge=SMALLEST, le=MAX_CLIP_NORM, description="Maximum norm of one example's gradient."
+        default=1.0, ge=MIN_NORM_OR_RATE, le=MAX_CLIP_NORM, description="Maximum norm of one example's gradient."
     )
     sampling_rate: float = Field(
-        default=SAMPLING_RATE, ge=SMALLEST, le=1, description="Probability that an example is in a step's batch."
+        default=SAMPLING_RATE,
+        ge=MIN_NORM_OR_RATE,
+        le=1,
+        description="Probability that an example is in a step's batch.",
     )
     scaling_rounds: int | None = optional(
         "The first rounds, which measure how to centre and scale the inputs and labels. By default the task's `dp_sgd` decides.",

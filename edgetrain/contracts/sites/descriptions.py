@@ -11,13 +11,13 @@ from edgetrain.contracts.base import Contract, optional
 #: Columns of a site, the words of a column, the characters of a name or a word, and the bytes of `SiteColumns` as JSON.
 MAX_COLUMNS: Final = 500
 MAX_WORDS: Final = 100
-LONGEST_WORD: Final = 200
+MAX_WORD_LENGTH: Final = 200
 MAX_BYTES: Final = 65_536
 MAX_EDGES: Final = 100
 #: The counts with which a column's part of a tally begins: its values, its gaps, and those values that are numbers.
 COUNTS: Final = 3
 
-Word = Annotated[str, Field(min_length=1, max_length=LONGEST_WORD)]
+Word = Annotated[str, Field(min_length=1, max_length=MAX_WORD_LENGTH)]
 Words = Annotated[tuple[Word, ...], Field(max_length=MAX_WORDS)]
 #: `codes` are a few different whole numbers. `other` are ids, free text or too many categories. `mixed`: the sites disagree.
 SiteKind = Literal["numbers", "codes", "words", "dates", "other", "empty"]
@@ -37,7 +37,7 @@ class SiteColumn(Contract):
     name: Word
     kind: SiteKind
     words: Words = ()
-    unit: str = Field(default="", max_length=LONGEST_WORD)
+    unit: str = Field(default="", max_length=MAX_WORD_LENGTH)
     parts: tuple[DatePart, ...] = Field(default=(), max_length=4)
     day_first: bool | None = optional()
     zone: Zone | None = optional()

@@ -26,7 +26,7 @@ from edgetrain.tasks.base import Task
 HALVES: Final = {"train": False, "test": True}
 LAYOUT: Final = "an object with users, num_samples and user_data"
 #: Characters of a client's name; LEAF puts the name of the play before that of the role.
-LONGEST_NAME: Final = 64
+MAX_NAME_LENGTH: Final = 64
 
 
 @dataclass(frozen=True)
@@ -130,10 +130,10 @@ def _name(user: Any) -> str | None:
 
 def _shorten_name(name: str) -> str:
     """Replace the end of a long name by a hash."""
-    if len(name) <= LONGEST_NAME or not is_id(name[:LONGEST_NAME]):
+    if len(name) <= MAX_NAME_LENGTH or not is_id(name[:MAX_NAME_LENGTH]):
         return name
     digits = hashlib.sha256(name.encode()).hexdigest()[:8]
-    return f"{name[: LONGEST_NAME - len(digits) - 1]}-{digits}"
+    return f"{name[: MAX_NAME_LENGTH - len(digits) - 1]}-{digits}"
 
 
 def _check_once(files: list[LeafFile]) -> None:

@@ -43,7 +43,7 @@ def propose_task(request: TaskRequest) -> Proposal:
     labels, files, reasons = _find_classes(request)
     background = find_background(labels)
     events = {name: paths for name, paths in files.items() if name != plain(background or "")}
-    seconds, highest_hz = float(survey.SHORTEST), survey.compute_highest_frequency(RATE)
+    seconds, highest_hz = float(survey.MIN_CHOSEN_SECONDS), survey.compute_highest_frequency(RATE)
     if sample := [path for paths in events.values() for path in paths]:
         seconds, highest_hz = survey.choose_window_and_band(sample)
     settings = _make_settings(request, seconds, may_be_private=_may_be_private(request, network))

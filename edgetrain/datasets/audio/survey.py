@@ -18,7 +18,7 @@ from edgetrain.inputs.examples import InputOrigin
 
 FILES_PER_CLASS, WINDOWS_PER_FILE = 30, 16
 #: The range of a chosen window, in seconds.
-SHORTEST, LONGEST = 1, 5
+MIN_CHOSEN_SECONDS, MAX_CHOSEN_SECONDS = 1, 5
 #: Recorders and encoders add up to so many seconds to a round length.
 EXCESS: Final = 0.1
 #: So large a share of the files may be longer than the window, have a lower rate, or be silent by mistake.
@@ -38,10 +38,12 @@ def sample_files(paths: Sequence[Path]) -> list[Path]:
 def choose_window_and_band(paths: Iterable[Path]) -> tuple[float, int]:
     """Return the seconds into which nearly all clips fit, and the highest frequency that nearly all recordings have."""
     lengths, rates = zip(*map(_measure_start, paths), strict=True)
-    clips = [seconds for seconds in lengths if seconds <= CLIP_WINDOWS * LONGEST]
-    usual = np.quantile(clips or [SHORTEST], 1 - OUTLIERS, method="lower")
+    clips = [seconds for seconds in lengths if seconds <= CLIP_WINDOWS * MAX_CHOSEN_SECONDS]
+    usual = np.quantile(clips or [MIN_CHOSEN_SECONDS], 1 - OUTLIERS, method="lower")
     rate = int(np.quantile(rates, OUTLIERS, method="higher"))
-    return min(max(ceil(2 * (usual - EXCESS)) / 2, SHORTEST), LONGEST), compute_highest_frequency(rate)
+    return min(max(ceil(2 * (usual - EXCESS)) / 2, MIN_CHOSEN_SECONDS), MAX_CHOSEN_SECONDS), compute_highest_frequency(
+        rate
+    )
 
 
 def compute_highest_frequency(rate: int) -> int:
@@ -55,7 +57,7 @@ def _measure_start(path: Path) -> tuple[float, int]:
     with path.open("rb") as file:
         for rate, samples in decode_file(file, str(path)):
             seconds += len(samples) / rate
-            if seconds > CLIP_WINDOWS * LONGEST:
+            if seconds > CLIP_WINDOWS * MAX_CHOSEN_SECONDS:
                 break
     return seconds, rate
 
@@ -78,7 +80,7 @@ def choose_silence_level(settings: Sound, classes: Mapping[str, Sequence[Path]])
 
 def choose_edge(settings: Sound, paths: Iterable[Path], below_db: int) -> int:
     """Return `EDGE`, or 0 if windows overlap too little for it, or if it would turn one of these recordings into silence."""
-    if settings.window < SHORTEST * RATE or settings.window - settings.hop < 2 * EDGE:
+    if settings.window < MIN_CHOSEN_SECONDS * RATE or settings.window - settings.hop < 2 * EDGE:
         return 0
     for x in (_read_start(path, settings) for path in paths):
         if detect_silence(x[:, EDGE:-EDGE], below_db, np).all() and not detect_silence(x, below_db, np).all():

@@ -22,7 +22,7 @@ CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
 #: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.
 DECLARED: Final = re.compile(rb"\s*<\?xml[^>]*encoding\s*=\s*[\"'](?!utf)([\w.-]+)", re.IGNORECASE)
 #: No side of an image and no coordinate is larger.
-LARGEST: Final = 2**31
+MAX_COORDINATE: Final = 2**31
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +79,7 @@ def _rotation(entry: Element, where: str) -> float:
     for attribute in entry.iterfind("attributes/attribute"):
         if _text(attribute, "name") == "rotation" and (text := _text(attribute, "value")):
             degrees = coordinate(text)
-            if degrees is None or abs(degrees) > LARGEST:
+            if degrees is None or abs(degrees) > MAX_COORDINATE:
                 raise DataFileInvalid(f"{where}: rotation is {reprlib.repr(text)}: expected a number of degrees")
             return degrees
     return 0.0
@@ -92,7 +92,7 @@ def _side(root: Element, name: str, where: str) -> int:
 
 def _number(parent: Element, name: str, where: str) -> float:
     number = coordinate(_text(parent, name))
-    if number is None or abs(number) > LARGEST:
+    if number is None or abs(number) > MAX_COORDINATE:
         raise DataFileInvalid(f"{where}: {name} is {reprlib.repr(_text(parent, name))}: expected a number of pixels")
     return number
 

@@ -17,7 +17,7 @@ POLYGON: Final = 6
 #: The third number of a pose's point, if it can be seen.
 VISIBLE: Final = 2
 #: A box may reach over the edge, but a larger number is not a fraction.
-LARGEST: Final = 2
+MAX_FRACTION: Final = 2
 EXPECTED: Final = "expected a class and the box's centre x, centre y, width and height, or the points of a polygon"
 #: Spaces and semicolons separate numbers, also with a comma next to them.
 SEPARATOR: Final = re.compile(r",?[\s;]+,?\s*")
@@ -77,7 +77,7 @@ def _box(numbers: list[float]) -> BoxNumbers:
     if len(numbers) != BOX and (len(numbers) < POLYGON or len(numbers) % 2):
         hint = " (a fifth number is the confidence of a prediction)" if len(numbers) == BOX + 1 else ""
         raise DataFileInvalid(f"the class is followed by {len(numbers)} numbers{hint}: {EXPECTED}")
-    if abs(largest := max(numbers, key=abs)) > LARGEST:
+    if abs(largest := max(numbers, key=abs)) > MAX_FRACTION:
         raise DataFileInvalid(f"{largest:g} is not a fraction of the image: expected numbers from 0 to 1, not pixels")
     if len(numbers) == BOX:
         x, y, width, height = numbers

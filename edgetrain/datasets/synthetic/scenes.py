@@ -33,7 +33,7 @@ PHOTOGRAPHS: Final = (
 OF_SKLEARN: Final = frozenset({"china", "flower"})
 #: Side length in pixels of a scene, and of a digit in it.
 SIDE: Final = 192
-SMALLEST, LARGEST = 28, 80
+MIN_DIGIT_SIZE, MAX_DIGIT_SIZE = 28, 80
 MAX_DIGITS: Final = 6
 #: Digits from this row of the collection on occur only in test scenes.
 FIRST_HELD_OUT: Final = 1437
@@ -120,8 +120,8 @@ def _paste(rng: np.random.Generator, scene: Any, placed: list[Placed], *, held_o
     """Add one more digit to the scene, if there is room for it."""
     images, targets = _digits()
     row = int(rng.integers(FIRST_HELD_OUT, len(targets)) if held_out else rng.integers(0, FIRST_HELD_OUT))
-    size = int(rng.integers(SMALLEST, LARGEST + 1))
-    wide = max(SMALLEST // 2, round(size * float(rng.uniform(0.7, 1.1))))
+    size = int(rng.integers(MIN_DIGIT_SIZE, MAX_DIGIT_SIZE + 1))
+    wide = max(MIN_DIGIT_SIZE // 2, round(size * float(rng.uniform(0.7, 1.1))))
     drawn = Image.fromarray(images[row]).resize((wide, size), Image.Resampling.BICUBIC)
     ink = np.asarray(drawn, np.float32) / 255
     rows, columns = np.flatnonzero(ink.max(1) > INK), np.flatnonzero(ink.max(0) > INK)

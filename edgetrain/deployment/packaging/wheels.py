@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.deployment import uv
-from edgetrain.deployment.targets import MACHINES, NEWEST_MANYLINUX, Target
+from edgetrain.deployment.targets import MACHINES, MAX_MANYLINUX, Target
 from edgetrain.errors import PermanentError
 
 #: Only the locked files, and only wheels. These options are the same in pip and uv.
@@ -27,7 +27,7 @@ def uv_install(lock: Path, target: Target, folder: Path) -> list[str]:
     command = uv.uv_command("pip", "install", "--python", sys.executable, *LOCKED)
     command += ["--target", str(folder), "--requirement", str(lock)]
     if target.platforms:
-        glibc = "_".join(map(str, NEWEST_MANYLINUX))
+        glibc = "_".join(map(str, MAX_MANYLINUX))
         platform = f"{MACHINES[target.architecture]}-manylinux_{glibc}"
         command += ["--python-version", target.python, "--python-platform", platform]
     return command

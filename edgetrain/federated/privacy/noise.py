@@ -26,7 +26,7 @@ BLOCK: Final = 1 << 14
 #: The widest noise: its numbers, and sums of them, are far inside int64.
 MAX_SIGMA: Final = 2.0**52
 #: The probability beyond this many sigma is below the resolution of a 64-bit draw.
-FURTHEST: Final = 10
+MAX_SIGMAS: Final = 10
 #: A strip is at most this fraction of sigma wide, so that most proposals are accepted.
 STRIPS_IN_SIGMA: Final = 8
 DIGITS: Final = Context(prec=50)
@@ -103,7 +103,7 @@ def _strips(sigma: float) -> tuple[int, UInt64]:
     while width * 2 * STRIPS_IN_SIGMA <= sigma:
         width *= 2
     scale = DIGITS.multiply(Decimal(2), DIGITS.power(Decimal(sigma), Decimal(2)))
-    starts = range(0, int(FURTHEST * sigma) + width + 1, width)
+    starts = range(0, int(MAX_SIGMAS * sigma) + width + 1, width)
     weights = [DIGITS.exp(DIGITS.divide(Decimal(-start * start), scale)) for start in starts]
     return width, np.array([*_thresholds(weights)], np.uint64)
 

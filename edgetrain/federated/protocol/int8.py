@@ -21,17 +21,17 @@ from edgetrain.federated.weights import split_into_chunks
 
 #: The tensor with the scales of all int8 tensors, in the model's order.
 SCALES: Final = "int8//scales"
-LARGEST: Final = 127
+MAX_LEVEL: Final = 127
 #: Far below the steps of the sums, and far above the smallest float32.
-SMALLEST_SCALE: Final = 2.0**-100
+MIN_SCALE: Final = 2.0**-100
 
 
 def choose_scale(largest: float) -> float:
-    """Return the smallest power of two s, at least `SMALLEST_SCALE`, with 127 s >= `largest`."""
-    if largest <= LARGEST * SMALLEST_SCALE:
-        return SMALLEST_SCALE
-    scale = 2.0 ** (frexp(largest)[1] - LARGEST.bit_length())
-    return scale if largest <= LARGEST * scale else 2 * scale
+    """Return the smallest power of two s, at least `MIN_SCALE`, with 127 s >= `largest`."""
+    if largest <= MAX_LEVEL * MIN_SCALE:
+        return MIN_SCALE
+    scale = 2.0 ** (frexp(largest)[1] - MAX_LEVEL.bit_length())
+    return scale if largest <= MAX_LEVEL * scale else 2 * scale
 
 
 def quantise_update(

@@ -16,7 +16,7 @@ import numpy as np
 from edgetrain.common.array_types import Float64
 from edgetrain.federated.learners.trees.arithmetic import compute_exp, sum_in_order
 
-CENTRES, SCALES, LEAST_VARIANCES = range(3)
+CENTRES, SCALES, MIN_VARIANCES = range(3)
 
 
 class Estimator(ABC):
@@ -92,7 +92,7 @@ class FeatureEstimator(Estimator):
     FIRST_RANGE: Final = 6.0
     LATER_RANGE: Final = 2.0
     #: The least share of the squared distance that is expected to remain after a step.
-    LEAST_REST: Final = 0.08
+    MIN_REST: Final = 0.08
 
     def compute_terms(self, z: Float64, *, is_first: bool) -> Float64:
         """See `Estimator`. The distance is the first number of the second row."""
@@ -112,7 +112,7 @@ class FeatureEstimator(Estimator):
         squared_noise = len(direction) * (noise * self.NORM) * (noise * self.NORM)
         squared_signal = min(max(float(sum_in_order(direction * direction)) - squared_noise, 0), 1)
         trust = squared_signal / (squared_signal + squared_noise)
-        rest = max(1 - trust * squared_signal, self.LEAST_REST)
+        rest = max(1 - trust * squared_signal, self.MIN_REST)
         return np.stack([centres + trust * direction * scales * self.LENGTH, scales * sqrt(rest), least])
 
     def _get_range(self, is_first: bool) -> float:

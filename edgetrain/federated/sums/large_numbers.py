@@ -16,7 +16,7 @@ from edgetrain.common.array_types import Float32, Int64
 from edgetrain.contracts import NumberFormat, TensorSpec
 
 #: Largest whole of a client, times its examples: a sum over the largest cohort stays inside int64.
-LARGEST_WHOLE: Final = 2.0**49
+MAX_WHOLE: Final = 2.0**49
 
 
 def compute_split_unit(number_format: NumberFormat) -> float:

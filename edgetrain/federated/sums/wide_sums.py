@@ -14,19 +14,19 @@ from edgetrain import limits
 WIDTH: Final = limits.SUM_DIGITS
 BITS: Final = 52
 FRACTION: Final = 156
-LARGEST: Final = 2 ** (WIDTH * BITS - FRACTION)
+MAX_SUM: Final = 2 ** (WIDTH * BITS - FRACTION)
 
 
 def encode_digits(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
     """Convert numbers to wide fixed point: a flat array with `WIDTH` digits for each, the lowest first.
 
     Raises:
-        OverflowError: one is LARGEST or more, with either sign.
+        OverflowError: one is MAX_SUM or more, with either sign.
     """
     digits = []
     for number in numbers:
-        if abs(number) >= LARGEST:
-            raise OverflowError(f"a sum is too large: expected less than {LARGEST:.0e}")
+        if abs(number) >= MAX_SUM:
+            raise OverflowError(f"a sum is too large: expected less than {MAX_SUM:.0e}")
         rest = round(number * 2**FRACTION)
         for _ in range(WIDTH - 1):
             rest, digit = divmod(rest, 2**BITS)

@@ -61,7 +61,7 @@ TURNS: Final = {
     8: Image.Transpose.ROTATE_90,
 }
 #: A small image with more bytes has other data after its pixels, and may exceed the endpoint's payload.
-LARGEST_AS_IT_IS: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
+MAX_UNCHANGED_BYTES: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
 SIDES_SWAPPED: Final = frozenset({5, 6, 7, 8})
 WITH_ALPHA: Final = frozenset({"LA", "PA", "RGBA"})
 #: How the names of Pillow's modes for grey with more than 8 bits begin.
@@ -250,7 +250,7 @@ def shrink_parts(source: Essence, side: int = limits.DETECTION_SIDE) -> Shrunk:
     loaded = _loaded(image)
     width, height = original[::-1] if orientation in SIDES_SWAPPED else original
     as_it_is = source.media_type == JPEG and target == original and orientation == 1 and loaded.mode in {"RGB", "L"}
-    if as_it_is and len(source.body) <= LARGEST_AS_IT_IS:
+    if as_it_is and len(source.body) <= MAX_UNCHANGED_BYTES:
         return Shrunk(source.body, width, height)
     rgb = _rgb(loaded)
     if rgb.size != target:

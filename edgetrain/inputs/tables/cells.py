@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import LONGEST
+from edgetrain.common.text.classes import MAX_SHOWN_LENGTH
 from edgetrain.common.text.numbers import Cell, Mark, number_in
 from edgetrain.common.text.values import BOOLEANS
 from edgetrain.inputs.tables.blocks import decode_cells, view_bytes
@@ -65,7 +65,7 @@ def spell_number(value: float) -> str:
 def quote_cell(cell: Cell) -> str:
     """Format a cell for an error message; long ones are shortened."""
     text = read_cell_text(cell)
-    return repr(text if len(text) <= LONGEST else f"{text[:LONGEST]}...")
+    return repr(text if len(text) <= MAX_SHOWN_LENGTH else f"{text[:MAX_SHOWN_LENGTH]}...")
 
 
 def is_gap(cell: Cell, missing: Collection[str] = ()) -> bool:

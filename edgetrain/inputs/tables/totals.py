@@ -22,7 +22,7 @@ WORDS: Final = re.compile(
     re.IGNORECASE,
 )
 #: Last rows that may be totals.
-MOST: Final = 10
+MAX_TOTAL_ROWS: Final = 10
 #: Fewest rows, and numbers, for which a last row without a word is suspected of being the sum of the others.
 SUMMED_ROWS: Final = 4
 SUMMED_NUMBERS: Final = 12
@@ -45,7 +45,8 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
         counts[rows] = len(rows)
         totals[rows] = len(rows) > 1 and _are_subtotals(columns, rows)
     first = len(table) - next(
-        (count for count in range(min(MOST, len(table))) if not counts[-1 - count]), min(MOST, len(table))
+        (count for count in range(min(MAX_TOTAL_ROWS, len(table))) if not counts[-1 - count]),
+        min(MAX_TOTAL_ROWS, len(table)),
     )
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])

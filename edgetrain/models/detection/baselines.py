@@ -13,7 +13,7 @@ from edgetrain.models.detection.suppression import overlaps
 
 Objects = npt.NDArray[np.float32]
 #: The most steps along a side of the grid of candidates for the constant box.
-FINEST_GRID: Final = 10
+MAX_GRID_STEPS: Final = 10
 #: The overlap from which a box hits an object, as for AP50.
 HIT: Final = 0.5
 
@@ -34,7 +34,7 @@ def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
 
 def grid_boxes(most: int) -> npt.NDArray[np.float64]:
     """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many, or else only the whole image."""
-    steps = max((n for n in range(1, FINEST_GRID + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
+    steps = max((n for n in range(1, MAX_GRID_STEPS + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
     sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
     return np.array([(left, top, right, bottom) for (left, right), (top, bottom) in product(sides, sides)])
 

@@ -9,7 +9,7 @@ from edgetrain.common.array_types import Float64
 from edgetrain.contracts import SsdDecoder
 
 #: An anchor enlarged by e to this power covers every image; larger exponents would overflow.
-LARGEST_EXPONENT = 30.0
+MAX_EXPONENT = 30.0
 
 
 def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDecoder) -> Float64:
@@ -20,7 +20,7 @@ def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDeco
     """
     raw = encodings.astype(np.float64)
     centre = raw[:, :2] / decoder.centre_scale * anchors[:, 2:] + anchors[:, :2]
-    size = np.exp(np.minimum(raw[:, 2:] / decoder.size_scale, LARGEST_EXPONENT)) * anchors[:, 2:]
+    size = np.exp(np.minimum(raw[:, 2:] / decoder.size_scale, MAX_EXPONENT)) * anchors[:, 2:]
     low, high = centre - size / 2, centre + size / 2
     corners = np.concatenate([low[:, ::-1], high[:, ::-1]], axis=1)
     boxes: Float64 = np.clip(corners, 0.0, 1.0)

@@ -19,7 +19,7 @@ NEARLY: Final = 0.05
 #: Doubtful detections for each validation image. So at most this share of these images is doubtful.
 DOUBTS: Final = 0.25
 #: Doubtful scores differ from the threshold by at most this fraction of it.
-WIDEST: Final = 0.5
+MAX_DOUBT: Final = 0.5
 #: Digits of a doubt score after the decimal point.
 DIGITS: Final = 4
 
@@ -72,7 +72,7 @@ def thresholds_of(counts: ScoreCounts) -> Thresholds | None:
 
 def lowest_doubtful(min_score: float, doubt_score: float) -> float:
     """Return the lowest score of a doubtful detection."""
-    return min(min_score, max(2 * min_score - doubt_score, (1 - WIDEST) * min_score))
+    return min(min_score, max(2 * min_score - doubt_score, (1 - MAX_DOUBT) * min_score))
 
 
 def _best_threshold(counts: ScoreCounts) -> float | None:
@@ -94,5 +94,5 @@ def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
     distances = np.abs(counts.scores - min_score)
     order = np.argsort(distances)
     beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.images]
-    margin = min([WIDEST * min_score, 1 - min_score, *beyond[:1]])
+    margin = min([MAX_DOUBT * min_score, 1 - min_score, *beyond[:1]])
     return round(min_score + float(math.floor(margin * 10**DIGITS) / 10**DIGITS), DIGITS)

@@ -19,7 +19,7 @@ INPUT_TYPES: Final = {
     for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
 }
 #: Examples arrive as float32, which represents all integers below this one exactly.
-EXACT_INTEGER_LIMIT: Final = 2**24
+MAX_EXACT_INTEGER: Final = 2**24
 #: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
 FATAL_LOG_LEVEL: Final = 4
 #: The file and the C++ function that an error of ONNX Runtime names. They would crowd the reason out of a device's report.
@@ -120,7 +120,7 @@ class OnnxModel:
             example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
         if self._type.kind != "f":
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
-            low, high = max(levels[0], 1 - EXACT_INTEGER_LIMIT), min(levels[1], EXACT_INTEGER_LIMIT - 1)
+            low, high = max(levels[0], 1 - MAX_EXACT_INTEGER), min(levels[1], MAX_EXACT_INTEGER - 1)
             if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
                 at = int(wrong.argmax())
                 raise DataInvalid(

@@ -40,7 +40,7 @@ from edgetrain.models.runtime.steps import Correction, Rows
 from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
-LARGEST: Final = float(np.finfo(np.float32).max)
+MAX_FLOAT: Final = float(np.finfo(np.float32).max)
 
 
 @dataclass(frozen=True)
@@ -225,7 +225,7 @@ def _encoded(
         delta[name] = np.zeros_like(delta[name])
     if terms.privacy is not None:
         for name, part in delta.items():  # an infinite update cannot be clipped, and would look finite after the noise
-            check_values(name, part, LARGEST, client=client, advice=spec.rate_advice)
+            check_values(name, part, MAX_FLOAT, client=client, advice=spec.rate_advice)
         seed = secrets.token_bytes(32)  # of noise that nobody else may know
         delta = privatize_update(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
         loss = None

@@ -20,7 +20,7 @@ from edgetrain.models.runtime.trainers.boxes import read_predictions
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4
 #: The share of the largest answer by which the two may differ, which leaves room for a quantised graph; and the least tolerance.
-SHARE, LEAST = 0.1, 1e-3
+SHARE, MIN_TOLERANCE = 0.1, 1e-3
 #: Smaller probabilities count as this one, because float32 rounds their complement to 1.
 MIN_PROBABILITY: Final = 1e-4
 #: A graph may have a threshold of its own, so it may find nothing where `predict` has only scores below this.
@@ -44,7 +44,7 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
         own = logits_to_probabilities(spec.kind, own)
     found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, own))
     differences = np.abs(found - wanted)
-    if not differences.max() > SHARE * np.abs(wanted).max() + LEAST:
+    if not differences.max() > SHARE * np.abs(wanted).max() + MIN_TOLERANCE:
         return None
     row, label = divmod(int(differences.argmax()), differences.shape[1])
     return (
@@ -65,7 +65,7 @@ def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[
             _, score, *box = best.row()
             is_same = (
                 (exported.labels == best.label)
-                & (np.abs(exported.scores - score) <= SHARE * score + LEAST)
+                & (np.abs(exported.scores - score) <= SHARE * score + MIN_TOLERANCE)
                 & (np.abs(exported.boxes.clip(0, 1) - box) <= BOX_TOLERANCE).all(axis=1)
             )
             if not is_same.any() and (score >= SURE_SCORE or exported.scores.any()):

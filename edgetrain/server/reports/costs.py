@@ -44,7 +44,7 @@ STATES_OF_A_ROUND: Final = 11
 #: Bytes read at once from an update or a model, and from a partial sum (as many numbers of eight bytes).
 READ_BYTES: Final = 2 * limits.MIB
 #: A longer time between two records means that the run was interrupted, not that a step was working.
-LONGEST_STEP: Final = limits.LAMBDA_TIMEOUT_SECONDS
+MAX_STEP_SECONDS: Final = limits.LAMBDA_TIMEOUT_SECONDS
 
 
 @dataclass(frozen=True)
@@ -184,7 +184,7 @@ def _time(architecture: str, what: str, memory: int, seconds: float, meaning: st
 
 
 def _step(start: float | None, end: float | None) -> float:
-    return 0.0 if start is None or end is None else min(max(0.0, end - start), LONGEST_STEP)
+    return 0.0 if start is None or end is None else min(max(0.0, end - start), MAX_STEP_SECONDS)
 
 
 def _requests(n: _Counts, run_input: RunInput) -> CostLine:

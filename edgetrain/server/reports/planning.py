@@ -31,7 +31,7 @@ from edgetrain.server.history.facts import CountedRound, RoundFacts
 from edgetrain.server.history.reading import Stores, read_last_rounds
 from edgetrain.server.reports import prices
 from edgetrain.server.reports.capacity import Capacity, Training, capacity_warnings
-from edgetrain.server.reports.costs import LONGEST_STEP, kept_bytes, lines_of
+from edgetrain.server.reports.costs import MAX_STEP_SECONDS, kept_bytes, lines_of
 from edgetrain.server.reports.forecast import Duration, Work, forecast
 from edgetrain.server.state.current_task import file_of
 from edgetrain.server.validation.features import Draft
@@ -256,7 +256,7 @@ def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
             training=(round_.sealed_at or round_.closed_at) - round_.started_at,
             closing=round_.closed_at - (round_.sealed_at or round_.closed_at),
             evaluating=round_.ended_at - round_.closed_at,
-            between=min(gap, LONGEST_STEP),
+            between=min(gap, MAX_STEP_SECONDS),
         )
         for round_, gap in zip(rounds, [*between, usual], strict=True)
     ]

@@ -42,9 +42,9 @@ UNLIKELY: Final = 1e-4
 SEED: Final = 11
 #: Examples in the batch that is shorter than the program's.
 FEW: Final = 7
-#: With this many tensors, Keras's steps are most of a check's time. They then get only FEWEST to FEW examples.
+#: With this many tensors, Keras's steps are most of a check's time. They then get only MIN_EXAMPLES to FEW examples.
 MANY: Final = 50
-FEWEST: Final = 4
+MIN_EXAMPLES: Final = 4
 
 
 @dataclass(frozen=True)
@@ -104,7 +104,7 @@ def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
     has_own_loss = reference.compiled is not None and not isinstance(reference.compiled.loss, str)
     if len(spec.weights) < MANY or has_own_loss or reference.overridden(*METHODS):
         return None
-    counts = range(FEWEST, min(FEW + 1, spec.program_batch))
+    counts = range(MIN_EXAMPLES, min(FEW + 1, spec.program_batch))
     return next((count for count in reversed(counts) if spec.program_batch % count == 0), None)
 
 

@@ -30,8 +30,8 @@ INPUT: Final = "input"
 NUMBERS: Final = "numbers"
 PROBABILITIES: Final = "probabilities"
 #: The lowest finite number.
-LEAST: Final = float(np.finfo(np.float32).min)
-#: Below every weight and input. (The converter would remove a minimum with `LEAST`.)
+MIN_FLOAT: Final = float(np.finfo(np.float32).min)
+#: Below every weight and input. (The converter would remove a minimum with `MIN_FLOAT`.)
 BELOW_ALL: Final = -1e30
 
 
@@ -115,10 +115,10 @@ def _with_separated_layers(model: Any, x: Tensor) -> Tensor:
         y = met[0] if row.meeting is None else row.meeting(met)
         for layer in row.layers:
             if isinstance(layer, layers.Dense | layers.Rescaling):
-                y = tf.maximum(y, LEAST)
+                y = tf.maximum(y, MIN_FLOAT)
             y = layer(y)
             if isinstance(layer, layers.Rescaling):
-                y = tf.maximum(y, LEAST)
+                y = tf.maximum(y, MIN_FLOAT)
         ends[number] = y
     return y
 

@@ -54,7 +54,7 @@ HELD_OUT: Final = 6
 #: Adam works for any kind of model, and for numbers of any size.
 CLIENT: Final = ClientSettings(epochs=5, optimizer="adam", learning_rate=0.003)
 #: A file with a greater learning rate and no optimizer means SGD, as the manual's files do: Adam would diverge.
-GREATEST_ADAM_RATE: Final = 0.01
+MAX_ADAM_RATE: Final = 0.01
 KERAS: Final = re.compile(rb"^(?:import|from)\s+(?:keras|tensorflow)\b", re.MULTILINE)
 
 
@@ -192,7 +192,7 @@ def _of_model(
     stated = {*settings, *getattr(client, "model_fields_set", ())}
     if isinstance(client, ClientSettings):
         given = {field: getattr(client, field) for field in client.model_fields_set}
-        is_for_sgd = given.get("learning_rate", 0) > GREATEST_ADAM_RATE
+        is_for_sgd = given.get("learning_rate", 0) > MAX_ADAM_RATE
         client = CLIENT.changed({"optimizer": "sgd", **given} if is_for_sgd else given)
     origins = dict.fromkeys(("kind", "loss", "metrics", *ClientSettings.model_fields), DEFAULT)
     origins |= (

@@ -24,7 +24,7 @@ MAX_SEASONS: Final = 8
 DEVIATION_SHARE: Final = 0.02
 #: Features that are not compressed are clipped at this many usual changes.
 MAX_PLAIN: Final = 9.0
-SMALLEST: Final = 1e-20
+MIN_DIVISOR: Final = 1e-20
 #: By this factor, any negative reading in a window moves the bound at zero out of reach.
 UNBOUNDED: Final = 1e9
 #: The days that differ most from the day before: Monday, Saturday and Sunday.
@@ -37,7 +37,7 @@ def build_network(settings: Windows, *, non_negative: bool) -> Model:
     channels = window[:, :, : len(settings.channels)]
     last = channels[:, -1:]
     usual_change = _measure_usual_change(channels - last, min(settings.ahead, settings.length // 2))
-    relative = (channels - last) / ops.maximum(usual_change, SMALLEST)
+    relative = (channels - last) / ops.maximum(usual_change, MIN_DIVISOR)
 
     filters = _Filters(settings)
     series = layers.Flatten()(relative[:, :, :1])

@@ -10,12 +10,12 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Array, Float32
 
-HIGHEST_LEVEL: Final = 127
+MAX_LEVEL: Final = 127
 STEP_BITS: Final = 4
 #: Every float16 is a multiple of this.
-FINEST: Final = 2.0**-24
+MIN_STEP: Final = 2.0**-24
 #: The largest finite float16.
-LARGEST: Final = float(np.finfo(np.float16).max)
+MAX_FLOAT16: Final = float(np.finfo(np.float16).max)
 #: A smaller kernel is not worth an operator that converts it.
 MIN_BYTES: Final = 4096
 
@@ -25,19 +25,19 @@ def fits_half(values: Array) -> bool:
     if values.dtype != np.float32 or values.nbytes < MIN_BYTES:
         return False
     parts = np.split(values.reshape(-1), [MIN_BYTES // values.itemsize])  # the first usually decides
-    return bool(0 < np.abs(values).max() <= LARGEST) and all((one.astype(np.float16) == one).all() for one in parts)
+    return bool(0 < np.abs(values).max() <= MAX_FLOAT16) and all((one.astype(np.float16) == one).all() for one in parts)
 
 
 def round_to_grid(rows: Float32) -> Float32:
     """Round each row of a matrix to one of 255 levels."""
-    least = np.maximum(np.abs(rows).max(axis=1, keepdims=True) / HIGHEST_LEVEL, FINEST)
-    unit = np.maximum(np.ldexp(np.float32(1), np.frexp(least)[1] - STEP_BITS), FINEST)
+    least = np.maximum(np.abs(rows).max(axis=1, keepdims=True) / MAX_LEVEL, MIN_STEP)
+    unit = np.maximum(np.ldexp(np.float32(1), np.frexp(least)[1] - STEP_BITS), MIN_STEP)
     steps = np.ceil(least / unit) * unit
     return np.asarray(np.rint(rows / steps) * steps, np.float32)
 
 
 def split_into_levels(rows: Float32) -> tuple[npt.NDArray[np.int8], Float32] | None:
     """Return levels and each row's step, whose products are exactly this matrix of float16 numbers; or None if int8 is too narrow."""
-    steps = (np.gcd.reduce((rows / FINEST).astype(np.int64), axis=1).clip(1) * FINEST).astype(np.float32)
+    steps = (np.gcd.reduce((rows / MIN_STEP).astype(np.int64), axis=1).clip(1) * MIN_STEP).astype(np.float32)
     levels = rows / steps[:, None]
-    return (levels.astype(np.int8), steps) if np.abs(levels).max() <= HIGHEST_LEVEL else None
+    return (levels.astype(np.int8), steps) if np.abs(levels).max() <= MAX_LEVEL else None

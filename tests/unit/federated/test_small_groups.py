@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain.federated import weights
 from edgetrain.federated.learners.base import WORK, Step
-from edgetrain.federated.learners.trees.forest import LARGEST
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 from edgetrain.federated.small_groups import merge_bins, merge_categories, select_cuts
 from edgetrain.tables import Columns, Number
 from tests.helpers import planted
@@ -44,8 +44,8 @@ def test_no_round_shows_a_single_value_or_a_small_group_whichever_clients_take_p
         model = learner.compute_next_model(model, total, step)
         assert not np.isin(values[counts == 1], model[WORK + "grid"]).any()
         (candidates,) = model[WORK + "candidates"]
-        assert np.bincount(candidates.searchsorted(x), minlength=(candidates < LARGEST).sum() + 1).min() >= 10
-    assert (candidates < LARGEST).sum() >= len(values) // 30
+        assert np.bincount(candidates.searchsorted(x), minlength=(candidates < MAX_FLOAT).sum() + 1).min() >= 10
+    assert (candidates < MAX_FLOAT).sum() >= len(values) // 30
 
 
 def test_the_model_is_the_same_however_rich_the_richest_is():

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from edgetrain.deployment.targets import AWS_GLIBC, NEWEST_MANYLINUX, aws_target, host_target, make_target
+from edgetrain.deployment.targets import AWS_GLIBC, MAX_MANYLINUX, aws_target, host_target, make_target
 from edgetrain.errors import UsageError
 
 HERE = host_target().architecture
@@ -24,7 +24,7 @@ def test_aws_takes_every_tag_from_manylinux2014_to_2_28(architecture: str, machi
     assert tags[0] == f"manylinux_2_28_{machine}", "the newest first"
     assert tags[-2:] == (f"manylinux_2_17_{machine}", f"manylinux2014_{machine}")
     assert len(tags) == len(set(tags)) == 28 - 17 + 2
-    assert NEWEST_MANYLINUX <= AWS_GLIBC
+    assert MAX_MANYLINUX <= AWS_GLIBC
 
 
 def test_host_is_this_python_on_this_machine() -> None:

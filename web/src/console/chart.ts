@@ -25,7 +25,7 @@ export interface Series {
 }
 
 /** Number of lines that differ in colour and dashes (`chart.css`). */
-export const MOST_LINES = 8;
+export const MAX_LINES = 8;
 /** A line with more points has no dot on each. */
 const MAX_DOTS = 30;
 /** The characters that fit below a plot on a phone. */

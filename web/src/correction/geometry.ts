@@ -19,7 +19,7 @@ export interface Grip {
 }
 
 /** Minimum length of a side. */
-export const SHORTEST = 0.005;
+export const MIN_SIDE = 0.005;
 
 /** Return the edges within `reach` of the point. The middle third of a small box always moves the whole box. */
 export function gripAt(point: Point, box: Box, reach: Point): Grip {
@@ -43,10 +43,10 @@ export function dragged(box: Box, grip: Grip, by: Point): Box {
 /** Move one dimension of a box: the edge at `grip`, or both edges if the `other` dimension has no grip either. */
 function side(low: number, high: number, grip: number, other: number, by: number): [number, number] {
   if (grip < 0) {
-    return [between(low + by, 0, high - SHORTEST), high];
+    return [between(low + by, 0, high - MIN_SIDE), high];
   }
   if (grip > 0) {
-    return [low, between(high + by, low + SHORTEST, 1)];
+    return [low, between(high + by, low + MIN_SIDE, 1)];
   }
   const moved = other === 0 ? between(by, -low, 1 - high) : 0;
   return [low + moved, high + moved];
@@ -60,17 +60,17 @@ export function spanned(one: Point, other: Point): Box {
 }
 
 function span(one: number, other: number): [number, number] {
-  const low = between(Math.min(one, other), 0, 1 - SHORTEST);
-  return [low, between(Math.max(one, other), low + SHORTEST, 1)];
+  const low = between(Math.min(one, other), 0, 1 - MIN_SIDE);
+  return [low, between(Math.max(one, other), low + MIN_SIDE, 1)];
 }
 
 /** Move one edge of a box, at most up to the opposite edge. */
 export function withEdge(box: Box, edge: keyof Box, value: number): Box {
   const [low, high] = {
-    xmin: [0, box.xmax - SHORTEST],
-    ymin: [0, box.ymax - SHORTEST],
-    xmax: [box.xmin + SHORTEST, 1],
-    ymax: [box.ymin + SHORTEST, 1],
+    xmin: [0, box.xmax - MIN_SIDE],
+    ymin: [0, box.ymax - MIN_SIDE],
+    xmax: [box.xmin + MIN_SIDE, 1],
+    ymax: [box.ymin + MIN_SIDE, 1],
   }[edge] as [number, number];
   return { ...box, [edge]: between(value, low, high) };
 }

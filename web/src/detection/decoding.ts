@@ -6,7 +6,7 @@ import type { Box, Detection } from "./boxes";
 import type { DetectorSpec, SsdDecoder } from "./spec";
 import { averageBoxes, type Cell, MAX_AVERAGED_CELLS, MIN_AVERAGED_SCORE, suppress } from "./suppression";
 
-const LARGEST_EXPONENT = 30;
+const MAX_EXPONENT = 30;
 
 /** The two outputs that `SsdDecoder` names, without their batch dimension: [n, 4] and [n, classes], row by row. */
 export interface RawOutputs {
@@ -71,8 +71,8 @@ export function decodeBox(encoding: Float32Array, anchor: Float64Array, decoder:
   const [anchorY = 0, anchorX = 0, anchorHeight = 0, anchorWidth = 0] = anchor;
   const y = (moveY / decoder.centreScale) * anchorHeight + anchorY;
   const x = (moveX / decoder.centreScale) * anchorWidth + anchorX;
-  const height = Math.exp(Math.min(growHeight / decoder.sizeScale, LARGEST_EXPONENT)) * anchorHeight;
-  const width = Math.exp(Math.min(growWidth / decoder.sizeScale, LARGEST_EXPONENT)) * anchorWidth;
+  const height = Math.exp(Math.min(growHeight / decoder.sizeScale, MAX_EXPONENT)) * anchorHeight;
+  const width = Math.exp(Math.min(growWidth / decoder.sizeScale, MAX_EXPONENT)) * anchorWidth;
   return { xmin: cut(x - width / 2), ymin: cut(y - height / 2), xmax: cut(x + width / 2), ymax: cut(y + height / 2) };
 }
 

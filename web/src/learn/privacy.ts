@@ -19,7 +19,7 @@ export interface Privacy {
 const SCALED = 1 - 2 ** -20;
 /** Proposals are drawn in strips at most sigma / 8 wide (but at least 1), up to 10 sigma. Beyond, probabilities are negligible. */
 const STRIPS_IN_SIGMA = 8;
-const FURTHEST = 10;
+const MAX_SIGMAS = 10;
 /** `crypto.getRandomValues` fills at most 65,536 bytes. */
 const WORDS = 2 ** 14;
 
@@ -50,7 +50,7 @@ export function protect(
 export function discreteGaussian(sigma: number): () => number {
   const width = Math.max(1, 2 ** Math.floor(Math.log2(sigma / STRIPS_IN_SIGMA)));
   const sums: number[] = [];
-  for (let start = 0, sum = 0; start <= FURTHEST * sigma + width; start += width) {
+  for (let start = 0, sum = 0; start <= MAX_SIGMAS * sigma + width; start += width) {
     sum += Math.exp(-(start * start) / (2 * sigma * sigma));
     sums.push(sum);
   }

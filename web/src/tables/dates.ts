@@ -13,7 +13,7 @@ const CLOCK =
 export const UNORDERED = /^(\d\d?)([-/.])(\d\d?)[-/.]\d\d/;
 export const START = Date.UTC(2000, 0, 1);
 /** The milliseconds of the year 1, before which Python has no dates. */
-const EARLIEST = -62_135_596_800_000;
+const MIN_TIME = -62_135_596_800_000;
 
 export interface Moment {
   /** Since the year 2000, on its own clock. */
@@ -40,7 +40,7 @@ export function parseMoment(cell: string, dayFirst: boolean): Moment | null {
 export function parseMilliseconds(cell: string): number {
   const number = floatOf(cell);
   const isCertain = number !== 0 && (Math.abs(number) >= 1e11 || number % (1000 * DAY) === 0);
-  return isCertain && number >= EARLIEST && number < 1e14 ? (number - START) / 1000 : Number.NaN;
+  return isCertain && number >= MIN_TIME && number < 1e14 ? (number - START) / 1000 : Number.NaN;
 }
 
 /** Return the seconds east of UTC of a zone such as `+09:00`, and null for anything else. */

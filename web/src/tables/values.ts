@@ -11,7 +11,7 @@ const THOUSANDS = /^[-+]?[1-9]\d{0,2}[.,]\d{3}$/;
 /** Further gaps in a column of numbers. Among words, they are words. */
 const NO_NUMBER = ["none", "nil"];
 /** Number of a cell's characters that a message shows. */
-const LONGEST = 40;
+const MAX_SHOWN = 40;
 /** How many times as far from the mean the other reading has to be, so that the smaller or the larger one is certain. */
 const [FOR_SMALLER, FOR_LARGER] = [100, 3];
 /** In place of a category's position. */
@@ -222,7 +222,7 @@ export class Cells {
 
   #refuse(cell: string, ending: string): never {
     const line = this.table.lines?.[this.cells.indexOf(cell)];
-    const shown = cell.length > LONGEST ? `${cell.slice(0, LONGEST)}...` : cell;
+    const shown = cell.length > MAX_SHOWN ? `${cell.slice(0, MAX_SHOWN)}...` : cell;
     const where = line === undefined ? "" : `line ${line}: `;
     throw inputFailure(`${where}${this.name} is '${shown}'${ending}`, this.name);
   }

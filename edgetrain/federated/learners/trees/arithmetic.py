@@ -9,7 +9,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.base import Step
-from edgetrain.federated.learners.trees.forest import LARGEST
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 
 #: `frexp` gives float32 the exponents -148 to 128, and mantissas of 24 bits.
 MIN_EXPONENT, EXPONENTS, MANTISSA = -148, 277, 24
@@ -43,7 +43,7 @@ def sum_in_order(x: Array) -> Array:
 
 def to_float32(x: Array) -> Float32:
     """Return the nearest finite float32."""
-    return np.asarray(np.clip(x, -LARGEST, LARGEST), np.float32)
+    return np.asarray(np.clip(x, -MAX_FLOAT, MAX_FLOAT), np.float32)
 
 
 def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:

@@ -8,7 +8,7 @@ from ai_edge_litert import schema_py_generated as schema
 from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import ModelWriter, Operator, Tensor
 from edgetrain.federated.learners.trees.features import Feature
-from edgetrain.federated.learners.trees.forest import LARGEST, Forest
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.objective import Objective
 
 
@@ -66,7 +66,7 @@ def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, 
     is_set = graph.is_set(graph.gather(x, graph.integers(places)))
     found = graph.select(is_set, graph.integers(ranks), graph.integers(0 * ranks)), graph.integers([1])
     cases = graph.apply(Operator.REDUCE_MAX, found, [len(features)], schema.ReducerOptionsT(), "int32")
-    lowest = graph.stored(np.full(len(features), -LARGEST, np.float32))
+    lowest = graph.stored(np.full(len(features), -MAX_FLOAT, np.float32))
     numbers = graph.gather(x, graph.integers([one.input for one in features]))
     return graph.select(graph.is_set(cases), lowest, numbers), cases
 
@@ -80,7 +80,7 @@ def _tabulate_splits(forest: Forest, features: Sequence[Feature]) -> tuple[Array
         codes, subset = np.array([0, *range(categories[node], 0, -1), categories[node] + 1]), forest.subset[node]
         begins[node] = len(turns)
         turns += (forest.subsets[subset, codes] if subset else codes > forest.threshold[node]).tolist()
-    threshold = np.where(categories > 0, LARGEST, forest.threshold).astype(np.float32)
+    threshold = np.where(categories > 0, MAX_FLOAT, forest.threshold).astype(np.float32)
     # LiteRT reads subnormal numbers as 0, and 0 has to stay above a negative threshold.
     threshold = np.where(threshold < 0, np.minimum(threshold, -np.finfo(np.float32).tiny), threshold)
     return np.array(turns, np.int32), begins.astype(np.int32), threshold

@@ -13,7 +13,7 @@ from edgetrain.federated.learners.base import Model
 from edgetrain.federated.learners.trees.features import Feature
 
 #: The threshold that no value exceeds.
-LARGEST: Final = float(np.finfo(np.float32).max)
+MAX_FLOAT: Final = float(np.finfo(np.float32).max)
 #: Each tensor's type, and a letter for each of its axes: scores, trees, nodes, subsets and codes.
 LAYOUT: Final = {
     "bias": ("float32", "K"),
@@ -59,7 +59,7 @@ class Forest:
         forest = cls(
             **{name: np.zeros([sizes.get(axis, 1) for axis in axes], kind) for name, (kind, axes) in LAYOUT.items()}
         )
-        forest.threshold[:] = LARGEST
+        forest.threshold[:] = MAX_FLOAT
         return forest
 
     @classmethod
@@ -71,7 +71,7 @@ class Forest:
         """
         forest = cls(**read_tensors(model, LAYOUT, {"K": outputs, "C": _count_codes(features)}))
         nodes, left = np.arange(len(forest.left)), forest.left
-        stays = (forest.threshold == LARGEST) & (forest.missing_right == 0) & (forest.subset == 0)
+        stays = (forest.threshold == MAX_FLOAT) & (forest.missing_right == 0) & (forest.subset == 0)
         require_valid(
             roots=len(forest.roots) > 0 and is_within(forest.roots, len(nodes)),
             subset=is_within(forest.subset, len(forest.subsets)),
@@ -119,7 +119,7 @@ class Forest:
         for name in BY_NODE:
             added = np.zeros((len(trees), *tensors[name].shape[1:]), tensors[name].dtype)
             tensors[name] = np.concatenate([tensors[name], added])[order]
-        tensors["threshold"][places[old:]] = LARGEST
+        tensors["threshold"][places[old:]] = MAX_FLOAT
         tensors["left"] = np.concatenate([places[self.left], places[old:]])[order]
         tensors["roots"] = np.flatnonzero(np.diff(owners[order], prepend=-1)).astype(np.int32)
         return replace(self, **tensors), places

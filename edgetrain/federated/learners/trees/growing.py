@@ -11,7 +11,7 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, sum_in_order, to_float32
 from edgetrain.federated.learners.trees.features import Feature
-from edgetrain.federated.learners.trees.forest import LARGEST, Forest
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.objective import UNIT
 from edgetrain.federated.learners.trees.plan import Plan
 from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
@@ -155,7 +155,7 @@ class Grower:
         order = np.lexsort((np.where(is_category, means, 0), histogram))
         # Missing numbers are in the last bin, and so on the right. They are also tried on the left.
         missing = by_bin[last] * has_gaps[:, None]
-        turned = np.flatnonzero((missing[:, 0] > 0) & (plan.edges < LARGEST))
+        turned = np.flatnonzero((missing[:, 0] > 0) & (plan.edges < MAX_FLOAT))
         place, left = np.append(np.arange(len(within)), turned), accumulate(by_bin[order])
         left = np.concatenate([left, left[turned] + missing[turned]])
         right = whole[place] - left

@@ -15,7 +15,7 @@ from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, Sta
 from edgetrain.federated.learners.trees import quantiles
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.features import encode_features, list_features
-from edgetrain.federated.learners.trees.forest import LARGEST, Forest, read_tensors, require_valid
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest, read_tensors, require_valid
 from edgetrain.federated.learners.trees.growing import Grower, Growth
 from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective, Scales
@@ -112,7 +112,7 @@ class TreesLearner(StandaloneLearner):
         kernels = self.kernels(forest, self._is_category)
 
         def infer(x: Float32) -> Float32:
-            values = encode_features(self.features, x * (np.abs(x) >= quantiles.SMALLEST))  # LiteRT has no subnormals
+            values = encode_features(self.features, x * (np.abs(x) >= quantiles.MIN_NORMAL))  # LiteRT has no subnormals
             scores = np.zeros((len(x), len(forest.bias)), np.float32)
             for leaves in kernels.walk(forest.roots, values, np.zeros(scores.shape)):
                 scores += forest.value.take(leaves, 0)
@@ -194,7 +194,7 @@ class TreesLearner(StandaloneLearner):
         sizes |= {"F": len(self.features), "C": self._cells // quantiles.CELLS_PER_CANDIDATE}
         if step.round == 1:
             grid = quantiles.make_first_grid([self.features[at] for at in self._counted], self._cells)
-            candidates = np.full((sizes["F"], sizes["C"]), LARGEST, np.float32)
+            candidates = np.full((sizes["F"], sizes["C"]), MAX_FLOAT, np.float32)
             candidates[[one.is_word for one in self.features], 0] = 0
             return Scales(*(np.ones(sizes[axis], np.float32) for axis in "K1Y")), grid, candidates
         work = read_tensors(model, LAYOUT, sizes, WORK)

@@ -16,9 +16,9 @@ from edgetrain.federated.learners.trees.arithmetic import (
     sum_moments,
     to_float32,
 )
-from edgetrain.federated.learners.trees.forest import LARGEST, Forest
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.plan import count_terms
-from edgetrain.federated.learners.trees.quantiles import SMALLEST
+from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
 
 #: The integer for a typical gradient. One that is more than 65,536 times as large is clipped.
 UNIT: Final = 2**16
@@ -75,7 +75,7 @@ class Objective:
             scale = np.where(deviations[1:] > 0, deviations[1:], np.where(bias == 0, 1, np.abs(bias)))
         elif is_new and self.has_classes:
             fixed = 1.0 if self._class_weight in (None, "balanced") else np.array(self._class_weight)
-            weighted = np.maximum(counts * fixed / class_scale, SMALLEST)
+            weighted = np.maximum(counts * fixed / class_scale, MIN_NORMAL)
             logits = compute_log(np.maximum(weighted / weighted.max(), 1e-9))
             bias = logits[1:] - logits[0] if self.is_binary else logits
         elif is_new:
@@ -141,7 +141,7 @@ class Objective:
 
 
 def _make_scales(*scales: Array) -> Scales:
-    return Scales(*(np.clip(one, SMALLEST, LARGEST).astype(np.float32) for one in scales))
+    return Scales(*(np.clip(one, MIN_NORMAL, MAX_FLOAT).astype(np.float32) for one in scales))
 
 
 def _round_terms(terms: Float64) -> Int64:

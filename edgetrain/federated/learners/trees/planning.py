@@ -11,7 +11,7 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import compute_log, draw_uniform, sum_in_order
 from edgetrain.federated.learners.trees.features import Feature
-from edgetrain.federated.learners.trees.forest import LARGEST, Forest
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.growing import Growth
 from edgetrain.federated.learners.trees.plan import MAX_BINS, MAX_SCORES, Plan, count_channels, count_terms, list_leaves
 from edgetrain.federated.learners.trees.quantiles import enumerate_repeats
@@ -81,7 +81,7 @@ class Planner:
                 break
         order = np.argsort((rank + 1) / np.sqrt(promise[owner]), kind="stable")
         kept = np.sort(order[bins[order].cumsum() <= max_bins])
-        edges = np.full(bins[kept].sum(), LARGEST, np.float32)
+        edges = np.full(bins[kept].sum(), MAX_FLOAT, np.float32)
         histogram, within = enumerate_repeats(bins[kept])
         edges[within < cuts[kept][histogram]] = self._draw_thresholds(forest, low[kept], high[kept], cuts[kept])
         return owner[kept], feature[kept], bins[kept], edges
@@ -89,7 +89,7 @@ class Planner:
     def _find_ranges(self, forest: Forest, leaves: Array) -> tuple[Array, Array]:
         """Return [leaves, features] twice: the range of the flat candidates that a leaf's ancestors have left to it."""
         begins = np.arange(0, self.candidates.size, self.candidates.shape[1])
-        low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + (self.candidates < LARGEST).sum(1)))
+        low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + (self.candidates < MAX_FLOAT).sum(1)))
         inner, parents = np.flatnonzero(forest.left != np.arange(len(forest.left))), np.full(len(forest.left), -1)
         parents[forest.left[inner]] = parents[forest.left[inner] + 1] = inner
         rows, nodes = np.arange(len(leaves)), leaves
@@ -114,7 +114,7 @@ class Planner:
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
         """Return `cuts` rising candidates of each range: evenly spaced from a random start, and denser around recent splits."""
-        recent = np.flatnonzero(forest.threshold < LARGEST)[-RECENT_SPLITS:]
+        recent = np.flatnonzero(forest.threshold < MAX_FLOAT)[-RECENT_SPLITS:]
         gains = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
             self.candidates.shape
         )
@@ -122,7 +122,7 @@ class Planner:
         gains = padded[:, :-2] + 2.0 * gains + padded[:, 2:]
         shares = gains / np.maximum(gains.cumsum(1)[:, -1:], 1e-300)
         below = np.append(
-            0, (1 + THRESHOLD_FOCUS * shares * (self.candidates < LARGEST).sum(1, keepdims=True)).cumsum()
+            0, (1 + THRESHOLD_FOCUS * shares * (self.candidates < MAX_FLOAT).sum(1, keepdims=True)).cumsum()
         )
         owner, within = enumerate_repeats(cuts)
         fraction = (within + draw_uniform(self.step, "thresholds", len(cuts))[owner]) / cuts[owner]

@@ -1,6 +1,6 @@
 """Find each feature's candidate thresholds from counts on a grid, which is refined wherever many examples were counted.
 
-A row of a grid or of candidates is sorted, and ends with at least one `LARGEST`. Cell i has the values above edge i - 1, up to edge i.
+A row of a grid or of candidates is sorted, and ends with at least one `MAX_FLOAT`. Cell i has the values above edge i - 1, up to edge i.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import to_float32
 from edgetrain.federated.learners.trees.features import Feature
-from edgetrain.federated.learners.trees.forest import LARGEST
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 from edgetrain.federated.small_groups import select_cuts
 
 MIN_CELLS, MAX_CELLS, CELLS_PER_CANDIDATE = 32, 1024, 4
@@ -20,7 +20,7 @@ MIN_CELLS, MAX_CELLS, CELLS_PER_CANDIDATE = 32, 1024, 4
 FIRST_COUNTS, COUNT_EVERY = 4, 4
 #: The most edges that a cell gets for each `min_group` of its examples, with its own two.
 EDGES_PER_GROUP: Final = 5
-SMALLEST: Final = float(np.finfo(np.float32).tiny)
+MIN_NORMAL: Final = float(np.finfo(np.float32).tiny)
 
 
 def is_counting(round_number: int) -> bool:
@@ -31,7 +31,7 @@ def is_counting(round_number: int) -> bool:
 def make_first_grid(features: Sequence[Feature], cells: int) -> Float32:
     """Return [features, cells]. Half of the edges cover all of float32, and the others are around the mean."""
     places = np.arange(1 - cells // 4, cells // 4) / (cells // 4)
-    wide = _from_ranks((places * _to_ranks(np.array([LARGEST], np.float32))).astype(np.int64))
+    wide = _from_ranks((places * _to_ranks(np.array([MAX_FLOAT], np.float32))).astype(np.int64))
     near = places / (1 - np.abs(places))
     rows = {
         (mean, deviation): _make_row(np.append(wide, mean + deviation * near), cells)
@@ -56,7 +56,7 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
     if running[-1] < step.min_group:
         return edges, candidates
     low, high, below = _merge_sparse_cells(edges, running, step.min_group)
-    old = candidates[candidates < LARGEST]
+    old = candidates[candidates < MAX_FLOAT]
     found = np.union1d(old, _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group))
     if len(found) >= len(candidates):
         memory = 0.5 if step.round <= FIRST_COUNTS else 0.8
@@ -79,7 +79,7 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     is_kept = np.append(in_part >= min_group, True)
     edges, running = edges[is_kept], running[is_kept]
     occupied = np.flatnonzero(np.diff(running, prepend=0))
-    return np.append(np.float32(-LARGEST), edges)[occupied], edges[occupied], running[occupied]
+    return np.append(np.float32(-MAX_FLOAT), edges)[occupied], edges[occupied], running[occupied]
 
 
 def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Float64, min_group: int) -> Float32:
@@ -121,8 +121,8 @@ def _select_evenly(ranks: Array, count: int) -> Array:
 
 def _make_row(edges: Array, size: int) -> Float32:
     """Sort and pad edges. None is subnormal, because some runtimes read those as 0."""
-    distinct = np.unique(to_float32(np.where(np.abs(edges) < SMALLEST, np.where(edges < 0, -SMALLEST, 0.0), edges)))
-    return np.append(distinct, np.full(size - len(distinct), LARGEST, np.float32))
+    distinct = np.unique(to_float32(np.where(np.abs(edges) < MIN_NORMAL, np.where(edges < 0, -MIN_NORMAL, 0.0), edges)))
+    return np.append(distinct, np.full(size - len(distinct), MAX_FLOAT, np.float32))
 
 
 def _to_ranks(x: Float32) -> Int64:

@@ -15,7 +15,7 @@ from edgetrain.contracts.assessment import NumberErrors
 from edgetrain.contracts.metrics import CONSTANT_AP50, MAE, RMSE
 from edgetrain.federated.sums.wide_sums import (
     FRACTION,
-    LARGEST,
+    MAX_SUM,
     WIDTH,
     compute_sum,
     compute_sum_of_products,
@@ -177,7 +177,7 @@ def _count_mean(metric: str, sample: Sample, _: int) -> Counts:
 def counted_mean(mean: float, rows: int) -> Counts:
     """Return 0 and a metric's sum over the rows; or 1 and zeros, if it is not a number or too large."""
     total = mean * rows
-    is_number = abs(total) < LARGEST
+    is_number = abs(total) < MAX_SUM
     return np.array([not is_number, *encode_digits([Fraction(total if is_number else 0)])], np.int64)
 
 

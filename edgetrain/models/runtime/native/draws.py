@@ -9,13 +9,13 @@ import numpy.typing as npt
 from edgetrain.models.runtime.native.library import Library
 
 #: For fewer numbers, reading and moving the generator's state takes longer than NumPy does.
-FEWEST: Final = 4096
+MIN_DRAWS: Final = 4096
 
 
 def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[np.float32], threads: int = 1) -> None:
     """Do what `draws.random(dtype=np.float32, out=out)` does, for a contiguous vector."""
     bits = getattr(draws, "bit_generator", None)
-    if type(bits) is not np.random.PCG64 or len(out) < FEWEST:
+    if type(bits) is not np.random.PCG64 or len(out) < MIN_DRAWS:
         draws.random(dtype=np.float32, out=out)
         return
     state = bits.state

@@ -41,7 +41,7 @@ STRIPS_IN_SIGMA: Final = 128
 #: From this sigma on, a place in a strip has more bits than `noise.c` draws.
 TOO_WIDE: Final = 2.0**50
 #: The strips end after this many sigma.
-FURTHEST: Final = 9
+MAX_SIGMAS: Final = 9
 MAX_STRIPS: Final = 4096
 #: The alias table has this many columns, each of HEIGHT equally likely cells.
 COLUMNS: Final = 1 << 10
@@ -107,7 +107,7 @@ def tables_of(sigma: float) -> Tables:
     shift = (int(sigma) // STRIPS_IN_SIGMA).bit_length() - 1
     widths = Fraction(sigma) / 2**shift
     curvature = 1 / (2 * widths**2)
-    curve = _curve(curvature, math.ceil(FURTHEST * widths) + 1)
+    curve = _curve(curvature, math.ceil(MAX_SIGMAS * widths) + 1)
     # The height of one cell: a strip has two sides, and the curve's sum counts 0 once.
     cell = (2 * sum(curve) - curve[0]) // (2 * COLUMNS * HEIGHT)
     rectangles = [lowest // cell for lowest in curve[1:COLUMNS]]

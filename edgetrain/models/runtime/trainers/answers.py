@@ -22,7 +22,7 @@ PIECE: Final = 2**18
 #: Probabilities add up to 1 within this, also in bfloat16.
 TOLERANCE: Final = 0.02
 #: Smaller probabilities count as this one, so that a wrong answer has a finite loss.
-LEAST: Final = float(np.finfo(np.float64).eps)
+MIN_PROBABILITY: Final = float(np.finfo(np.float64).eps)
 
 
 def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: bool) -> Iterator[Rows]:
@@ -47,7 +47,7 @@ def pieces_of(spec: TaskSpec, returned: Any, labels: Array | None, *, for_loss: 
             are_chances = _add_up(scores) if are_chances is None else are_chances  # a short last piece cannot tell
             if are_chances and not _add_up(scores):
                 raise Misused("predict returns probabilities, and later other scores: expected one of the two")
-            yield np.log(np.maximum(scores, LEAST)) if are_chances else scores, truth
+            yield np.log(np.maximum(scores, MIN_PROBABILITY)) if are_chances else scores, truth
 
 
 def _pairs(returned: Any) -> Iterator[tuple[Any, Any]]:
@@ -167,7 +167,7 @@ def _of_single_chances(spec: TaskSpec, chances: Array) -> Array:
     """Return the logits for a probability of each label, or of the second of two classes."""
     if (outside := chances[(chances < 0) | (chances > 1)]).size:
         raise Misused(f"predict returns the answer {outside[0]:g}: expected probabilities from 0 to 1; apply a sigmoid")
-    chances = np.clip(chances, LEAST, 1 - LEAST)
+    chances = np.clip(chances, MIN_PROBABILITY, 1 - MIN_PROBABILITY)
     logits = np.log(chances) - np.log(1 - chances)
     return logits if spec.kind == "multilabel" else np.hstack([np.zeros_like(logits), logits])
 

@@ -10,7 +10,7 @@ from edgetrain.federated.headers import METADATA
 from edgetrain.models.runtime.trainers.calls import Misused
 
 #: float32 has all whole numbers up to this one.
-LARGEST_WHOLE: Final = 2**24
+MAX_WHOLE: Final = 2**24
 #: Endings of the names that PyTorch and Keras give to moving means and variances.
 STATISTICS: Final = ("running_mean", "running_var", "moving_mean", "moving_variance")
 
@@ -50,9 +50,9 @@ def named_arrays(what: str, returned: Any) -> dict[str, Array]:
         if array.dtype.kind not in "fiub":
             shown = type(value).__name__ if array.dtype.kind == "O" else array.dtype.name
             raise Misused(f"{what} returns {name} as {shown}: expected an array of real numbers")
-        if array.dtype.kind in "iu" and array.size and max(int(array.max()), -int(array.min())) > LARGEST_WHOLE:
+        if array.dtype.kind in "iu" and array.size and max(int(array.max()), -int(array.min())) > MAX_WHOLE:
             raise Misused(
-                f"{what} returns {name} with a whole number beyond {LARGEST_WHOLE:,}, which float32 would round: leave it out"
+                f"{what} returns {name} with a whole number beyond {MAX_WHOLE:,}, which float32 would round: leave it out"
             )
     return arrays
 

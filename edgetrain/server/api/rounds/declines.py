@@ -16,7 +16,7 @@ from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.state.fleet.tickets import Opened
 
 #: A round no longer expects a client that has not asked for work in this time.
-ABSENT_SECONDS: Final = 2 * limits.DEVICE_LONGEST_POLL_SECONDS
+ABSENT_SECONDS: Final = 2 * limits.DEVICE_MAX_POLL_SECONDS
 
 
 def format_deadline(row: OpenRound) -> str:

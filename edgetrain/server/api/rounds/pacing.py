@@ -22,7 +22,7 @@ APPOINTMENTS_FRESH_SECONDS: Final = 60
 
 def read_poll_seconds(request: Request) -> float | None:
     """Return the polling interval that a device names, if it does. Raises `RequestRefused` if that is invalid."""
-    return read_number(request, "X-Poll-Seconds", 1, limits.DEVICE_LONGEST_POLL_SECONDS)
+    return read_number(request, "X-Poll-Seconds", 1, limits.DEVICE_MAX_POLL_SECONDS)
 
 
 class Pace:

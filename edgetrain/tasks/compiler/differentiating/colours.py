@@ -11,7 +11,7 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
 
 #: Added to divisors, so that a quotient stays finite if they are 0.
-LEAST: Final = 1e-30
+MIN_DIVISOR: Final = 1e-30
 
 
 def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
@@ -19,14 +19,14 @@ def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  #
     red, green, blue = tf.unstack(colours, axis=-1)
     value = tf.reduce_max(colours, -1)
     spread = value - tf.reduce_min(colours, -1)
-    part = 1.0 / (6.0 * tf.maximum(spread, LEAST))
+    part = 1.0 / (6.0 * tf.maximum(spread, MIN_DIVISOR))
     hue = tf.where(
         tf.equal(red, value),
         part * (green - blue),
         tf.where(tf.equal(green, value), part * (blue - red) + 2 / 6, part * (red - green) + 4 / 6),
     )
     hue = tf.where(spread > 0, hue, 0.0)
-    saturation = tf.where(value > 0, spread / tf.maximum(value, LEAST), 0.0)
+    saturation = tf.where(value > 0, spread / tf.maximum(value, MIN_DIVISOR), 0.0)
     return [tf.stack([tf.where(hue < 0, hue + 1.0, hue), saturation, value], -1)]
 
 

@@ -23,7 +23,7 @@ UNIFORM: Final = ("StatelessRandomUniformV2", "StatelessRandomUniform", "RandomU
 NORMAL: Final = ("StatelessRandomNormalV2", "StatelessRandomNormal", "RandomStandardNormal")
 WHOLE: Final = ("StatelessRandomUniformIntV2", "StatelessRandomUniformInt", "RandomUniformInt")
 #: Less than the smallest positive number that hosts draw; it keeps logarithms finite.
-LEAST: Final = 2.0**-25
+MIN_DRAW: Final = 2.0**-25
 #: Takes the place of every uniform number in comparisons with Keras. Its sine and cosine are equal, so all normal numbers are, too.
 CONSTANT: Final = 0.625
 
@@ -79,7 +79,7 @@ class Noise:
     def _normal(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG002
         shape = operation.outputs[0].shape
         first, second = tf.split(self._next(_count(operation)), 2)
-        size = tf.sqrt(-2.0 * tf.math.log(tf.maximum(first, LEAST)))
+        size = tf.sqrt(-2.0 * tf.math.log(tf.maximum(first, MIN_DRAW)))
         both = tf.concat([size * tf.cos(2 * pi * second), size * tf.sin(2 * pi * second)], 0)
         return [tf.reshape(both[: shape.num_elements()], shape)]
 

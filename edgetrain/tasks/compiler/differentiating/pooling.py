@@ -11,12 +11,12 @@ from edgetrain.tasks.compiler.differentiating.windows import Windows
 from edgetrain.tasks.compiler.lowering.ops import SCALE
 
 #: The lowest finite number.
-LEAST: Final = float(np.finfo(np.float32).min)
+MIN_FLOAT: Final = float(np.finfo(np.float32).min)
 
 
 def _largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     (x,) = inputs
-    first, *others = _windows(operation, x.shape).seen(x, LEAST)
+    first, *others = _windows(operation, x.shape).seen(x, MIN_FLOAT)
     for other in others:
         first = tf.maximum(first, other)
     return [first]
@@ -27,7 +27,7 @@ def _gradient_of_largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     x, largest, d = inputs
     windows = _windows(operation, x.shape)
     parts, left = list[Tensor](), d
-    for seen in windows.seen(x, LEAST):
+    for seen in windows.seen(x, MIN_FLOAT):
         part = left * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
         left = left - part
         parts.append(part)

@@ -55,12 +55,12 @@ KEEPING: Final = (
 )
 #: Operators whose inputs must have the levels of their result.
 JOINING: Final = (Operator.CONCATENATION, Operator.MAXIMUM, Operator.MINIMUM)
-LOWEST, HIGHEST = -128, 127
-STEPS: Final = HIGHEST - LOWEST
+MIN_LEVEL, MAX_LEVEL = -128, 127
+STEPS: Final = MAX_LEVEL - MIN_LEVEL
 #: The least width of a range, for a tensor that is always 0.
-NARROWEST: Final = 1e-6
+MIN_WIDTH: Final = 1e-6
 #: A bias stays below this many of its steps, which leaves room in int32 for the sum of products.
-LARGEST_BIAS: Final = 2.0**30
+MAX_BIAS: Final = 2.0**30
 NAMES: Final = {code: name for name, code in vars(Operator).items() if isinstance(code, int)}
 
 
@@ -75,13 +75,13 @@ class Levels:
     def between(cls, low: float, high: float) -> Self:
         """Return the levels that cover a range and 0."""
         low, high = min(low, 0.0), max(high, 0.0)
-        scale = float(np.float32(max(high - low, NARROWEST) / STEPS))
-        return cls(scale, LOWEST + round(-low / scale))
+        scale = float(np.float32(max(high - low, MIN_WIDTH) / STEPS))
+        return cls(scale, MIN_LEVEL + round(-low / scale))
 
 
-PIXELS: Final = Levels(1.0, LOWEST)
+PIXELS: Final = Levels(1.0, MIN_LEVEL)
 #: LiteRT prescribes the levels of these operators' results.
-FIXED: Final = {Operator.LOGISTIC: Levels(1 / 256, LOWEST), Operator.TANH: Levels(1 / 128, 0)}
+FIXED: Final = {Operator.LOGISTIC: Levels(1 / 256, MIN_LEVEL), Operator.TANH: Levels(1 / 128, 0)}
 
 
 def convertible(file: bytes) -> Network:
@@ -157,7 +157,7 @@ class _Int8Writer(ModelWriter):
         """Return the inputs of a convolution. Its bias makes up for the mean error of the rounded kernel."""
         x, axis, (kernel, bias) = self._written[step.inputs[0]], channel_axis(step), weights_of(self._network, step)
         step_of_x, scales = self._levels[x].scale, channel_scales(kernel, axis)
-        scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (LARGEST_BIAS * step_of_x))
+        scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (MAX_BIAS * step_of_x))
         error, mean = np.rint(kernel / scales) * scales - kernel, self._observed[step.inputs[0]].means
         error = error.sum(axis=(1, 2))
         shift = error[0] * mean.repeat(len(bias) // len(mean)) if axis else error @ np.resize(mean, error.shape[1])
@@ -173,7 +173,7 @@ class _Int8Writer(ModelWriter):
 
     def _constant(self, values: Array) -> Tensor:
         levels = Levels.between(float(values.min()), float(values.max()))
-        integers = np.clip(np.rint(values / levels.scale) + levels.zero, LOWEST, HIGHEST)
+        integers = np.clip(np.rint(values / levels.scale) + levels.zero, MIN_LEVEL, MAX_LEVEL)
         return self._with_levels(self.stored(np.asarray(integers, np.int8)), levels)
 
     def _requantised(self, x: Tensor, levels: Levels) -> Tensor:
@@ -192,7 +192,7 @@ class _Int8Writer(ModelWriter):
         window = schema.Pool2DOptionsT(padding=schema.Padding.SAME, strideH=1, strideW=1, filterHeight=3, filterWidth=3)
         highest, gaps = (
             self._result(Operator.MAX_POOL_2D, [logits], shape, levels, window),
-            Levels(levels.scale, LOWEST),
+            Levels(levels.scale, MIN_LEVEL),
         )
         gap = self._result(Operator.SUB, [highest, logits], shape, gaps, schema.SubOptionsT())
         return self._result(Operator.SUB, [logits, self._times(gap, STEPS, gaps)], shape, levels, schema.SubOptionsT())

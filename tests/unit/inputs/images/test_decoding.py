@@ -13,7 +13,7 @@ from PIL import Image
 
 from edgetrain import limits
 from edgetrain.errors import PictureInvalid
-from edgetrain.inputs.images.decoding import LARGEST_AS_IT_IS, fitting, media_type, read_image, resize, shrink
+from edgetrain.inputs.images.decoding import MAX_UNCHANGED_BYTES, fitting, media_type, read_image, resize, shrink
 from tests.helpers.fakes import images
 from tests.helpers.fakes.images import chunk, exif, file_of, gradient, jpeg, png, segment, with_segments
 
@@ -148,7 +148,7 @@ def test_what_is_small_and_not_upright_or_not_rgb_is():
 
 
 def test_a_small_image_with_much_behind_it_is_compressed_again():
-    assert len(shrink(jpeg() + bytes(LARGEST_AS_IT_IS)).body) < 10_000
+    assert len(shrink(jpeg() + bytes(MAX_UNCHANGED_BYTES)).body) < 10_000
 
 
 @example(1, 4096, 8)

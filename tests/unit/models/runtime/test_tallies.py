@@ -12,7 +12,7 @@ from sklearn import metrics as sk
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.federated.sums.wide_sums import LARGEST, decode_digits, encode_digits
+from edgetrain.federated.sums.wide_sums import MAX_SUM, decode_digits, encode_digits
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.thresholds import DOUBTS, counts_of, lowest_doubtful
 from edgetrain.models.runtime.metrics.class_metrics import CLASS_METRICS
@@ -166,7 +166,7 @@ def test_wide_sums_are_exact(values):
 
 def test_a_number_that_is_too_large_is_refused():
     with pytest.raises(OverflowError):
-        encode_digits([Fraction(-LARGEST)])
+        encode_digits([Fraction(-MAX_SUM)])
     x, y = sample("regression", 1)
     with pytest.raises(ModelDiverged, match="cannot be added"):
         tally_of(echo("regression", 1, ("r2",)), {}, x * np.float32(1e30), {"y": y})

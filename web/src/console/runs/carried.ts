@@ -5,7 +5,7 @@ import { hint, tick } from "../parts";
 import type { Choices, Setting } from "./run_input";
 
 /** A longer value, such as named cohorts, is shown only in part. */
-const LONGEST = 200;
+const MAX_SHOWN = 200;
 
 export class Carried {
   readonly element: HTMLElement;
@@ -45,5 +45,5 @@ export class Carried {
 
 function settingWords({ path, value }: Setting): string {
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  return `${path.join(".")}: ${text.length > LONGEST ? `${text.slice(0, LONGEST)}...` : text}`;
+  return `${path.join(".")}: ${text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}...` : text}`;
 }

@@ -4,7 +4,7 @@ import { linkTo } from "../../links";
 import { make, setText } from "../../page/elements";
 import { counted } from "../../page/words";
 import { disconnectedWords, poll } from "../../retrying";
-import { MOST_LINES } from "../chart";
+import { MAX_LINES } from "../chart";
 import { Pager } from "../fleet/pager";
 import { measured, moment, plain } from "../numbers";
 import { badge, card, field, link, menu, nameField, statusLine, toolbar, twoLines } from "../parts";
@@ -26,8 +26,8 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
 
   const choose = (id: string, box: HTMLInputElement) => {
     const ids = [...comparison.ids.filter((one) => one !== id), ...(box.checked ? [id] : [])];
-    setText(status, ids.length > MOST_LINES ? `A chart has at most ${MOST_LINES} runs: untick one first.` : "");
-    if (ids.length > MOST_LINES) {
+    setText(status, ids.length > MAX_LINES ? `A chart has at most ${MAX_LINES} runs: untick one first.` : "");
+    if (ids.length > MAX_LINES) {
       box.checked = false;
       return;
     }
@@ -115,7 +115,7 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
       await pager.reload();
       if (isFirst) {
         isFirst = false;
-        comparison.choose(compared.length > 0 ? compared.slice(0, MOST_LINES) : suggested(pager.page.members));
+        comparison.choose(compared.length > 0 ? compared.slice(0, MAX_LINES) : suggested(pager.page.members));
       }
       show();
     }

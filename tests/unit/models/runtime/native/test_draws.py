@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from edgetrain.models.runtime.native.draws import FEWEST, fill_uniform
+from edgetrain.models.runtime.native.draws import MIN_DRAWS, fill_uniform
 from edgetrain.models.runtime.native.library import load_library
 
 if load_library() is None:
@@ -14,7 +14,7 @@ if load_library() is None:
 @pytest.mark.parametrize("kind", [np.random.PCG64, np.random.PCG64DXSM, np.random.Philox])
 def test_the_numbers_and_all_later_ones_are_numpys(kind, threads):
     ours, theirs = (np.random.Generator(kind(7)) for _ in range(2))
-    for size in (FEWEST, FEWEST + 1, FEWEST + 2, 3, 100_001, FEWEST + 5, FEWEST + 5):
+    for size in (MIN_DRAWS, MIN_DRAWS + 1, MIN_DRAWS + 2, 3, 100_001, MIN_DRAWS + 5, MIN_DRAWS + 5):
         out = np.full(size + 1, -1, np.float32)
         fill_uniform(load_library(), ours, out[:-1], threads)
         np.testing.assert_array_equal(out, [*theirs.random(size, np.float32), -1])
