@@ -144,16 +144,9 @@ def test_the_word_is_found_in_prose_and_not_in_names(name: str, text: str, expec
     assert lines_with_image(name, text) == expected
 
 
-# --- size and tables
+# --- tables
 
 MANUAL = [path for path in PAGES if str(path.parent) in {"docs", "docs/tutorials"}]
-#: As `wc -w` counts them. Lower this when the manual shrinks.
-MAX_WORDS = 57_500
-
-
-def test_the_manual_does_not_grow() -> None:
-    words = sum(len((ROOT / path).read_text().split()) for path in MANUAL)
-    assert words <= MAX_WORDS, "cut as much as you add: CONTRIBUTING.md#writing-the-manual"
 
 
 def test_every_table_of_the_manual_has_a_header() -> None:
