@@ -6,12 +6,12 @@ from decimal import Decimal
 from typing import Any, Final
 
 from localcloud.durable import KeptRequests, Row, Store
+from localcloud.durable.stopped import ITEM
 from localcloud.errors import StoreUnreadable
 from localcloud.moto_internals import DynamoType, Item, dynamo_json_dump, dynamodb_backends
 from localcloud.place import ACCOUNT, REGION
 from localcloud.wsgi import Environ, Reply, Request
 
-ITEM: Final = "item"
 TABLE: Final = "table"
 #: Operations that configure a table -> whether the last request replaces all earlier ones.
 SETTINGS: Final = {

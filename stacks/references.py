@@ -34,7 +34,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
             joined = Fn.join(SEPARATOR, group)
             description = "Edgetrain: names of this stack's resources, for the templates of other stacks"
             ssm.CfnParameter(source, f"Names{digest}", name=name, type="String", value=joined, description=description)
-            # Templates of 5ca004a4 read this output, and a failed upgrade rolls back to them.
+            # Templates of release 0.5 read this output, and a failed upgrade rolls back to them.
             CfnOutput(source, f"PublishOutput{digest}", value=joined)
         # The id has the hash, too: `cdk deploy` keeps an existing parameter's previous name, and ignores a new default.
         parameter = CfnParameter(
@@ -45,7 +45,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
 
 
 def keep_earlier_outputs(source: Stack, values: Iterable[str]) -> None:
-    """Give each value the output that templates up to badb96bc read, so that a failed upgrade can roll back to them."""
+    """Give each value the output that templates up to release 0.4 read, so that a failed upgrade can roll back to them."""
     scope = Construct(source, "Publish")
     for value in values:
         CfnOutput(scope, "Output" + json.dumps(source.resolve(value), separators=(",", ":")), value=value)

@@ -217,11 +217,11 @@ def _evaluate_trained_model(
     learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: LogLine
 ) -> FitResult:
     """Evaluate the kept weights on the test set, and choose a detector's thresholds. `train` has the training examples' indices."""
-    from edgetrain.tasks.pretrained.table import has_later_backbone
+    from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
     from edgetrain.tasks.tuning import round_to_half
 
     is_detector, min_score, doubt_score = learner.spec.kind == "detection", MIN_SCORE, None
-    if is_detector or has_later_backbone(learner.model):  # devices and browsers download its file
+    if is_detector or has_backbone_after_0_5(learner.model):  # devices and browsers download its file
         round_to_half(learner.tuned)
     tested = learner.evaluate(TEST, data.test_x, data.test_y)
     log(f"kept epoch={state.best} {format_metrics(tested)}")

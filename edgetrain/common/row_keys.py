@@ -106,6 +106,8 @@ DYNAMO_CHANGES: Final = "CHANGES"
 DYNAMO_NEWEST_CODES: Final = "NEWEST-CODES"
 #: The row of a running `edgetrain doctor --deployed`.
 DYNAMO_DOCTOR: Final = ("DOCTOR", "LEASE")
+#: The row of the last upgrade by `edgetrain up` or `edgetrain deploy`.
+DYNAMO_UPGRADE: Final = ("DEPLOYMENT", "UPGRADE")
 DYNAMO_ROLLOUTS: Final = "ROLLOUTS"
 DYNAMO_REPORTS: Final = "DEVICE-REPORTS"
 #: Counts that WatchFleet has not added yet.

@@ -20,6 +20,8 @@ STACK_VARIABLE: Final = "EDGETRAIN_STACK"
 NEXT_STEP: Final = "NextStep"
 #: Begins the storage stack's outputs that record the settings of the last deployment, each as `NAME=VALUE`.
 SETTING_OUTPUT: Final = "Setting"
+#: The output with the release of Edgetrain whose rounds are deployed.
+RELEASE_OUTPUT: Final = "Release"
 #: Is set while `edgetrain deploy` runs the synthesis, which then gives no advice on the CDK's commands.
 DEPLOYING_VARIABLE: Final = "EDGETRAIN_DEPLOYING"
 #: Begins the web app's URL in a deployment without CloudFront. Cognito returns to this host without TLS.

@@ -323,12 +323,36 @@ class DoctorFinding(Document):
     do: str = Field(description="Suggested fix; empty if there is no problem.")
 
 
+class UpgradeStep(Document):
+    """A step of docs/upgrading.md."""
+
+    release: str = Field(description="The last release that needs it.")
+    topic: str
+    text: str
+
+
+class DeployedRelease(Document):
+    """The release of Edgetrain that wrote a deployment."""
+
+    installed: str = Field(description="The release of this installation.")
+    oldest: str | None = Field(default=None, description="The oldest release that it can be; null if nothing is known.")
+    newest: str | None = Field(default=None, description="The same as `oldest`, unless only a range is known.")
+    is_recorded: bool = Field(default=False, description="Whether the deployment itself names its release.")
+    upgraded_from: str | None = Field(
+        default=None, description="What `oldest` was before `edgetrain up` or `edgetrain deploy` upgraded it."
+    )
+    steps: tuple[UpgradeStep, ...] = Field(
+        default=(), description="The steps of the upgrade to the installed release, before and after it."
+    )
+
+
 class DoctorDocument(Document):
     """`edgetrain doctor --json`."""
 
     target: Literal["embedded", "aws"]
     healthy: bool = Field(description="True if no check failed; there may be warnings.")
     findings: tuple[DoctorFinding, ...]
+    release: DeployedRelease | None = Field(default=None, description="Null if no deployment was found or readable.")
 
 
 class ErrorDetail(Document):

@@ -10,7 +10,7 @@ import keras
 from keras import Sequential, layers
 
 from edgetrain.tasks.keras_internals import Functional, compiled_with, layers_within, measured_with, set_only_trainable
-from edgetrain.tasks.pretrained.table import MARK, has_later_backbone
+from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 
 
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
@@ -34,7 +34,7 @@ def with_weights(model: Any, source: Any) -> Any:
         set_only_trainable(layer, other.trainable)
         if hasattr(other, MARK):
             setattr(layer, MARK, getattr(other, MARK))
-        if hasattr(other, "licence") and has_later_backbone(other):
+        if hasattr(other, "licence") and has_backbone_after_0_5(other):
             layer.licence = other.licence
         if hasattr(layer, "finalize_state"):
             layer.finalize_state()

@@ -15,10 +15,10 @@ from localcloud.cloudformation.resources import Declared, Resource
 from localcloud.cloudformation.stack import Output, Stack, Wanted
 from localcloud.cloudformation.template import Template
 from localcloud.durable import Row, Store
+from localcloud.durable.stopped import STACK
 
 logger = logging.getLogger(__name__)
 
-STACK: Final = "stack"
 #: Row kind for resources that an unfinished operation began to create. If the process ends first, they are removed.
 MAKING: Final = "making"
 #: Row kind for deleted stacks that have retained resources, which clients find by them. CloudFormation lists them for 90 days.

@@ -41,6 +41,17 @@ class Row(NamedTuple):
     text: str
 
 
+def check_version(database: sqlite3.Connection, path: Path) -> int:
+    """Return the version of the store at `path`, which is 0 for a new one. Raise `StoreUnreadable` for a later version."""
+    version: int = database.execute("pragma user_version").fetchone()[0]
+    if version > VERSION:
+        raise StoreUnreadable(
+            f"{path} has version {version} of the embedded cloud's store, expected {VERSION}",
+            "start it with the version of the program that wrote it, or choose another --data-dir",
+        )
+    return version
+
+
 class Store:
     """The rows. Changes are written in order. Call `settle` before answering a request.
 
@@ -67,12 +78,7 @@ class Store:
     def _open(self) -> sqlite3.Connection:
         database = sqlite3.connect(self._path, check_same_thread=False, isolation_level=None)
         try:
-            version = database.execute("pragma user_version").fetchone()[0]
-            if version > VERSION:
-                raise StoreUnreadable(
-                    f"{self._path} has version {version} of the embedded cloud's store, expected {VERSION}",
-                    "start it with the version of the program that wrote it, or choose another --data-dir",
-                )
+            version = check_version(database, self._path)
             database.execute("pragma journal_mode = wal")
             database.execute("pragma synchronous = full")
             if version < VERSION:

@@ -69,7 +69,7 @@ def test_a_stack_reads_parameters_of_stacks_that_are_deployed_before_it(aws: Ass
 
 
 def test_the_outputs_remain_that_the_api_needs_to_roll_back_an_upgrade(aws: Assembly) -> None:
-    """The names are those that the templates of badb96bc and 5ca004a4 read."""
+    """The names are those that the templates of releases 0.4 and 0.5 read."""
     assert aws.raw_template(FEDERATED)["Outputs"].keys() >= {
         "StateMachineArn",
         "StateMachineName",

@@ -4,7 +4,7 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import __version__, keys
 from edgetrain.storage.rows import EXPIRES
 from tests.helpers.templates.reading import FEDERATED, STORAGE, Assembly, statements, text
 
@@ -186,5 +186,6 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "Architecture": "x86_64",
         "ClientMemorySize": "1769",
         "ServerMemorySize": "1769",
+        "Release": __version__,
         "NextStep": "edgetrain setup --cloud aws",
     }

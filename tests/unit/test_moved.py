@@ -13,8 +13,8 @@ from edgetrain.moved import DISSOLVED, MOVED, SPLIT, STAYED, find_current_name
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from tests.helpers.project import ROOT, tracked_files
 
-#: The modules of commit 43c70d34 that have moved since.
-EARLIER_MODULES = Path(__file__).with_name("modules_43c70d34.txt").read_text().split()
+#: The modules of release 0.6 that have moved since.
+EARLIER_MODULES = Path(__file__).with_name("modules_0_6.txt").read_text().split()
 #: A detector's `task.json` has this text, and sites approve its hash.
 STORED_RESIZE = "edgetrain.detection.pictures.resize"
 IMPORT_ALL = """

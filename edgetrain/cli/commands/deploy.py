@@ -21,6 +21,7 @@ from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, endpoint_of_environment, 
 if TYPE_CHECKING:
     from edgetrain.cli.deploying.plan import Plan
     from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.sdk.releases.upgrades import PlannedUpgrade
 
 
 def deploy(
@@ -72,6 +73,7 @@ def deploy(
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
     from edgetrain.sdk.cloud.outputs import read_stacks
+    from edgetrain.sdk.releases.upgrades import plan_upgrade
     from edgetrain.sdk.users.accounts import check_name
 
     folder = _find_application()
@@ -93,7 +95,8 @@ def deploy(
     connection = _connect(destination, data_dir)
     with locked(folder / "app.py", partial(console.note, "waiting for another deployment from this machine")):
         plan = make_plan(*read_stacks(connection), added=stacks or (), given=given, reset=reset_settings)
-        _confirm(connection, plan, yes=yes)
+        upgrade = plan_upgrade(connection)
+        _confirm(connection, plan, upgrade, yes=yes)
         steps = Steps(connection, cloud_options, folder, plan)
         try:
             with signals_interrupt():
@@ -101,6 +104,8 @@ def deploy(
                 steps.synthesise()
                 if needs_bootstrap:
                     steps.bootstrap()
+                if upgrade is not None:
+                    upgrade.record()
                 steps.deploy()
                 steps.set_up(setup_options)
                 steps.check_result()
@@ -154,7 +159,7 @@ def _connect(cloud: CloudName, data_dir: Path | None) -> "Connection":
     return connection
 
 
-def _confirm(connection: "Connection", plan: "Plan", *, yes: bool) -> None:
+def _confirm(connection: "Connection", plan: "Plan", upgrade: "PlannedUpgrade | None", *, yes: bool) -> None:
     """Show the plan, and ask. Raise `UsageError` if the answer is no, or if there is no terminal to ask in."""
     place = connection.account_and_region()
     price = plan.describe_idle_price()
@@ -167,6 +172,8 @@ def _confirm(connection: "Connection", plan: "Plan", *, yes: bool) -> None:
         "Settings": plan.describe_settings(),
         "Idle price": price,
     }
+    if upgrade is not None:
+        lines["Upgrade"] = upgrade.description
     for title, text in lines.items():
         console.result(f"{title + ':':<15}{text}")
     if yes:

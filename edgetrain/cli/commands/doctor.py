@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from enum import StrEnum
+from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -16,7 +17,7 @@ from edgetrain.sdk.cloud.clouds import find_connection, locate_data_dir
 
 if TYPE_CHECKING:
     from edgetrain.sdk.doctor.findings import Finding
-    from edgetrain.sdk.documents import DoctorFinding
+    from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 
 #: Level -> terminal style.
 STYLES = {"ok": "green", "warn": "yellow", "fail": "bold red"}
@@ -79,6 +80,7 @@ def doctor(
 ) -> None:
     """Check whether this machine or an AWS account meets Edgetrain's requirements, and suggest fixes.
 
+    Names the release that wrote a deployment, and the steps of its upgrade, which `--verbose` prints.
     Exits with code 1 if a check fails; warnings do not count. Changes nothing, except that `--deployed` creates a machine user, a device,
     an image and a run, and deletes them again. Its output contains no account number and no secret.
     """
@@ -107,10 +109,7 @@ def doctor(
         findings.append(finding)
         if not as_json:
             show_finding(finding)
-    if as_json:
-        _emit(target, findings)
-    if any(finding.level == "fail" for finding in findings):
-        raise typer.Exit(FAILED)
+    _finish(_make_document(target, findings), as_json)
 
 
 def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None, as_json: bool) -> None:
@@ -120,10 +119,7 @@ def _check_deployment(cloud: CloudName, data_dir: Path | None, stack: str | None
         document = Deployment(lambda: find_connection(cloud, data_dir, stack), console).doctor(
             None if as_json else show_finding
         )
-    if as_json:
-        console.emit(document)
-    if not document.healthy:
-        raise typer.Exit(FAILED)
+    _finish(document, as_json)
 
 
 def _look(target: Target, wanted: dict[str, Any], port: int, data_dir: Path | None) -> "Iterator[Finding]":
@@ -132,7 +128,7 @@ def _look(target: Target, wanted: dict[str, Any], port: int, data_dir: Path | No
     yield from machine.of_every_target()
     if target is Target.EMBEDDED:
         yield from machine.of_the_embedded_cloud(locate_data_dir(data_dir), port)
-        yield from _of_running_cloud(locate_data_dir(data_dir))
+        yield from _check_embedded_deployment(locate_data_dir(data_dir))
         return
     from edgetrain.cli.doctor.account import Wanted, of_the_account
     from edgetrain.sdk.cloud.connection import Connection, region_of_environment
@@ -143,15 +139,19 @@ def _look(target: Target, wanted: dict[str, Any], port: int, data_dir: Path | No
     yield from of_the_account(account, Wanted(**wanted))
 
 
-def _of_running_cloud(data_dir: Path) -> "Iterator[Finding]":
+def _check_embedded_deployment(data_dir: Path) -> "Iterator[Finding]":
+    from edgetrain.cli.doctor import operators, releases
+    from edgetrain.cli.doctor.account import run_check
     from edgetrain.deployment import process
+    from edgetrain.sdk.cloud.connection import Connection
 
-    if (running := process.status(data_dir)) is not None:
-        from edgetrain.cli.doctor import operators
-        from edgetrain.cli.doctor.account import run_check
-        from edgetrain.sdk.cloud.connection import Connection
-
-        yield from run_check(operators.TOPIC, Connection.embedded(running.endpoint), operators.second_factors)
+    running = process.status(data_dir)
+    if running is None:
+        yield from releases.check_data_dir(data_dir)
+        return
+    connection = Connection.embedded(running.endpoint, running.region)
+    yield from run_check("release", connection, releases.check_cloud)
+    yield from run_check(operators.TOPIC, connection, operators.second_factors)
 
 
 def show_finding(finding: "Finding | DoctorFinding") -> None:
@@ -163,13 +163,26 @@ def show_finding(finding: "Finding | DoctorFinding") -> None:
         line.print(f"      -> {advice.completed(finding.do)}", soft_wrap=True)
 
 
-def _emit(target: Target, findings: "list[Finding]") -> None:
+def _make_document(target: Target, findings: "list[Finding]") -> "DoctorDocument":
+    from edgetrain.sdk.doctor.findings import find_release
     from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 
     rows = tuple(
         DoctorFinding(level=finding.level, what=finding.what, found=finding.found, do=finding.do)
         for finding in findings
     )
-    console.emit(
-        DoctorDocument(target=target.value, healthy=all(finding.level != "fail" for finding in findings), findings=rows)
-    )
+    healthy = all(finding.level != "fail" for finding in findings)
+    return DoctorDocument(target=target.value, healthy=healthy, findings=rows, release=find_release(findings))
+
+
+def _finish(document: "DoctorDocument", as_json: bool) -> None:
+    """Print the document, or with `--verbose` the steps of an upgrade, and exit with code 1 if a check has failed."""
+    if as_json:
+        console.emit(document)
+    elif document.release is not None and console.IS_VERBOSE.get():
+        for release, steps in groupby(document.release.steps, lambda step: step.release):
+            console.result(f"\nFrom {release}")
+            for step in steps:
+                console.result(f"- {step.topic}: {step.text}")
+    if not document.healthy:
+        raise typer.Exit(FAILED)

@@ -109,7 +109,7 @@ def make_plan(
     is_new = "DataBucket" not in outputs
     if not (is_new or reset or f"{SETTING_OUTPUT}Count" in outputs):
         raise UsageError(
-            "an earlier version of Edgetrain made this deployment, and did not record its settings: read docs/upgrading.md, repeat "
+            "release 0.6 or an earlier one made this deployment, and did not record its settings: read docs/upgrading.md, repeat "
             "every -c of the last `cdk deploy`, and add --reset-settings this once"
         )
     last = parse_recorded_settings(outputs)

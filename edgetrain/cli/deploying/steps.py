@@ -49,6 +49,8 @@ class Steps:
                 if (finding.what, finding.level) == ("bootstrap", "fail"):
                     needs_bootstrap = True
                     continue
+                if finding.release is not None:  # the plan has named it
+                    continue
                 _show_problem(finding)
                 if finding.level == "fail":
                     failed.append(finding.what)

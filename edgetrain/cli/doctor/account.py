@@ -1,4 +1,4 @@
-"""Checks of an AWS account: region, credentials, bootstrap, quotas, deployed stacks and their operators."""
+"""Checks of an AWS account: region, credentials, bootstrap, quotas, deployed stacks, their release and their operators."""
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from botocore.exceptions import BotoCoreError, ClientError, UnknownRegionError
 
 from edgetrain import limits
-from edgetrain.cli.doctor import operators, serverless
+from edgetrain.cli.doctor import operators, releases, serverless
 from edgetrain.deployment.endpoint_settings import divide_concurrency
 from edgetrain.federated.batches import choose_concurrency
 from edgetrain.sdk.cloud.outputs import stack_names
@@ -82,6 +82,7 @@ def of_the_account(connection: "Connection", wanted: Wanted) -> Iterator[Finding
     if wanted.cloudfront:
         yield from run_check("cloudfront", connection, _check_cloudfront)
     yield from run_check("stacks", connection, check_stacks)
+    yield from run_check("release", connection, releases.check_cloud)
     yield from run_check(operators.TOPIC, connection, operators.second_factors)
 
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from constructs import Construct
 
-from edgetrain import keys, limits
+from edgetrain import __version__, keys, limits
 from edgetrain.common import row_keys
 from edgetrain.common.function_memory import FunctionMemory
 from edgetrain.common.grants import Access, Objects, Rows
@@ -66,6 +66,7 @@ from edgetrain.deployment.constructs.state_functions import StateSpec, create_st
 from edgetrain.deployment.constructs.storage import Storage
 from edgetrain.deployment.constructs.training_workflow import StateFunctions, TrainingWorkflow
 from edgetrain.deployment.constructs.update_expiry import UpdateExpiry
+from edgetrain.deployment.naming import RELEASE_OUTPUT
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
 
@@ -373,7 +374,7 @@ class Rounds(Construct):
         self._architecture, self._keeper, self._memory = target.architecture, mask_keeper, memory
 
     def outputs(self) -> dict[str, str]:
-        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes and mask keeper."""
+        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes, release and mask keeper."""
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
             "StateMachineName": self.state_machine.state_machine_name,
@@ -381,5 +382,6 @@ class Rounds(Construct):
             "Architecture": self._architecture,
             "ClientMemorySize": str(self._memory.client_mb),
             "ServerMemorySize": str(self._memory.server_mb),
+            RELEASE_OUTPUT: __version__,
             **({} if self._keeper is None else {"MaskKeeper": self._keeper}),
         }

@@ -47,15 +47,21 @@ def deploy_embedded(
     Raises:
         NodeMissing: the CDK needs Node.js, which is not installed.
         DeploymentFailed: a stack did not deploy.
+        UsageError: a later release wrote the deployment.
     """
     from edgetrain.deployment import embedded
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.fleet.upgrading import upgrade_versions
+    from edgetrain.sdk.releases.upgrades import plan_upgrade
 
+    connection = Connection.embedded(endpoint)
+    if (upgrade := plan_upgrade(connection)) is not None:
+        progress(f"Upgrading {upgrade.description}.")
+        upgrade.record()
     application = application_dir()
     assembly = embedded.assembly(application / ASSEMBLIES, progress, application, context=context)
     stacks = embedded.deploy(endpoint, assembly, progress, only)
-    upgrade_versions(Connection.embedded(endpoint), progress)
+    upgrade_versions(connection, progress)
     return stacks
 
 

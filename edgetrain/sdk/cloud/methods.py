@@ -84,6 +84,7 @@ class CloudMethods:
         """Use the deployment as its people and devices do, and return whether it is `healthy`, with the `findings` of all checks.
 
         It deletes the machine user, the device, the image and the run that it needs. The findings contain no account number and no secret.
+        `release` names the release of Edgetrain that wrote the deployment, and the `steps` of its upgrade.
 
         Args:
             on_finding: Is called with each finding as soon as it is known.

@@ -25,12 +25,14 @@ from edgetrain.sdk.doctor import trial_round
 from edgetrain.sdk.doctor.calls import Caller
 from edgetrain.sdk.doctor.checks import ConsoleChecks, DeviceChecks, list_reading_routes, make_image
 from edgetrain.sdk.doctor.diagnosis import FAILURES, Diagnosis
-from edgetrain.sdk.doctor.findings import Finding, fail, ok, warn
+from edgetrain.sdk.doctor.findings import Finding, fail, find_release, ok, warn
 from edgetrain.sdk.doctor.lease import Lease, acquire, keep_renewing, release
 from edgetrain.sdk.doctor.leftovers import delete_leftovers
 from edgetrain.sdk.doctor.redaction import redact
+from edgetrain.sdk.doctor.release import judge_release
 from edgetrain.sdk.doctor.ticks import check_ticks
 from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
+from edgetrain.sdk.releases.reading import read_release
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
 from edgetrain.sdk.users.tokens import ask_for_token
@@ -53,8 +55,10 @@ def examine(
 ) -> DoctorDocument:
     """Check a deployment, and return the redacted findings. `on_finding` gets each at once, and `say` the reasons for long waits."""
     findings = []
+    raw_findings = []
 
     def report(raw: Finding) -> None:
+        raw_findings.append(raw)
         do = raw.do if connection.is_local else CLOUD_COMMAND.sub(r"\g<0> --cloud aws", raw.do)
         finding = DoctorFinding(level=raw.level, what=redact(raw.what), found=redact(raw.found), do=redact(do))
         findings.append(finding)
@@ -64,7 +68,10 @@ def examine(
     _Examination(connection, report, say).run()
     healthy = all(finding.level != "fail" for finding in findings)
     return DoctorDocument(
-        target="embedded" if connection.is_local else "aws", healthy=healthy, findings=tuple(findings)
+        target="embedded" if connection.is_local else "aws",
+        healthy=healthy,
+        findings=tuple(findings),
+        release=find_release(raw_findings),
     )
 
 
@@ -91,6 +98,9 @@ class _Examination:
                 )
             else:
                 self._report(ok("stacks", f"{len(stacks)} deployed"))
+            with self._report_errors("release"):
+                if (deployed := read_release(self._connection, flat)) is not None:
+                    self._report(judge_release(deployed))
             if outputs.api_url is None:
                 self._report(warn("API", "not deployed, so it was not checked", f"add it with `{deploy}`"))
             self._check_parts(outputs)

@@ -1,7 +1,11 @@
 """Findings of checks."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.documents import DeployedRelease
 
 Level = Literal["ok", "warn", "fail"]
 
@@ -17,6 +21,13 @@ class Finding:
     what: str
     found: str
     do: str = ""
+    #: Only in the finding on the deployment's release.
+    release: "DeployedRelease | None" = None
+
+
+def find_release(findings: Iterable[Finding]) -> "DeployedRelease | None":
+    """Return the deployment's release, if one of the findings has it."""
+    return next((finding.release for finding in findings if finding.release is not None), None)
 
 
 def ok(what: str, found: str) -> Finding:

@@ -19,7 +19,7 @@ from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
 from edgetrain.tasks.compiler.differentiating.settings import for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
-from edgetrain.tasks.compiler.half_precision import must_keep_bytes, shrink_file
+from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import Network
 from edgetrain.tasks.compiler.planning import NoPlan, plan_of
@@ -100,7 +100,7 @@ def export_program(
         program = (stored_program_of if network is None else program_of)(by_name)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
-    program = shrink_file(program, keeps_bytes=must_keep_bytes(spec, model, front)) if spec.constants else program
+    program = shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model, front)) if spec.constants else program
     return with_train(program) if is_train_derived else program
 
 
@@ -115,7 +115,7 @@ def export_front(front: Any, spec: TaskSpec) -> bytes:
     except ConverterError as error:
         raise lacking(front, str(error)) from error
     # Simulations share rounded features, so these need the operators of the training program.
-    return shrink_file(program, keeps_bytes=must_keep_bytes(spec, front)) if spec.has_rounded_features else program
+    return shrink_file(program, keeps_bytes=is_program_of_0_5(spec, front)) if spec.has_rounded_features else program
 
 
 def slow_because(model: Any, spec: TaskSpec) -> str | None:

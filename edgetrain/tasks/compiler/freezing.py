@@ -16,7 +16,7 @@ from edgetrain.models.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CE
 from edgetrain.tasks.compiler.converting import frozen_program_of, stored_frozen_program_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.exporting import slow_because
-from edgetrain.tasks.compiler.half_precision import must_keep_bytes, shrink_file
+from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
 from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
 from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
 from edgetrain.tasks.compiler.lowering.rows import rows_of
@@ -100,7 +100,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
         program = stored_frozen_program_of(graph.as_graph_def(), [INPUT], names)
     else:
         graph, program = concrete.graph, frozen_program_of(concrete.graph, [INPUT], names)
-    return Frozen(graph, shrink_file(program, keeps_bytes=must_keep_bytes(spec, model)))
+    return Frozen(graph, shrink_file(program, keeps_bytes=is_program_of_0_5(spec, model)))
 
 
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:

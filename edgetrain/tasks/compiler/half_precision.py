@@ -9,7 +9,7 @@ from ai_edge_litert import schema_py_generated as schema
 
 from edgetrain.contracts.tasks import INPUT_KIND, TaskSpec
 from edgetrain.tasks.pretrained.kernel_grids import MIN_BYTES, fits_half, split_into_levels
-from edgetrain.tasks.pretrained.table import has_later_backbone
+from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
 
 CONVOLUTIONS: Final = (schema.BuiltinOperator.CONV_2D, schema.BuiltinOperator.DEPTHWISE_CONV_2D)
 #: Dense layers and attention become products of matrices, and in a frozen model so do some convolutions.
@@ -21,15 +21,15 @@ HALF_VERSION, INT8_VERSION = 3, 5
 MIN_INT8_WEIGHTS: Final = 1 << 17
 
 
-def must_keep_bytes(spec: TaskSpec, *models: Any) -> bool:
-    """Return whether version 5ca004a4 could build this program, whose id must then stay the same."""
+def is_program_of_0_5(spec: TaskSpec, *models: Any) -> bool:
+    """Return whether release 0.5 could build this program, whose id must then stay the same."""
     return INPUT_KIND not in spec.preprocessing and not any(
-        has_later_backbone(one) for one in models if one is not None
+        has_backbone_after_0_5(one) for one in models if one is not None
     )
 
 
 def shrink_file(file: bytes, *, keeps_bytes: bool = False) -> bytes:
-    """Return a smaller file that computes the same. If it `keeps_bytes`, only convolutions shrink, as in earlier versions."""
+    """Return a smaller file that computes the same. If it `keeps_bytes`, only convolutions shrink, as in release 0.5."""
     if keeps_bytes:
         return halve_kernels(file, CONVOLUTIONS)
     return halve_kernels(_replace_uniform_constants(file), (*WITH_KERNELS, schema.BuiltinOperator.ADD), tries_int8=True)

@@ -1,6 +1,6 @@
 """Write TensorFlow's and Keras's formats with a backbone's weights in float16, which holds them exactly.
 
-The files still compute in float32. Those of earlier backbones stay as they were. Importing this module imports TensorFlow.
+The files still compute in float32. Those of release 0.5's backbones stay as they were. Importing this module imports TensorFlow.
 """
 
 from collections.abc import Callable, Sequence
@@ -17,7 +17,7 @@ import tensorflow as tf
 from edgetrain.common.array_types import Array
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
-from edgetrain.tasks.pretrained.table import MARK, has_later_backbone
+from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 
 
 def save_keras_model(model: Any, path: Path) -> None:
@@ -29,7 +29,7 @@ def save_keras_model(model: Any, path: Path) -> None:
             store[name] = _halve(variable)
 
     with ExitStack() as stack:
-        for layer in layers_within(model) if has_later_backbone(model) else ():
+        for layer in layers_within(model) if has_backbone_after_0_5(model) else ():
             if hasattr(layer, MARK):
                 replacement = partial(save_halved, layer.save_own_variables)
                 stack.enter_context(patch.dict(vars(layer), save_own_variables=replacement))
@@ -38,7 +38,7 @@ def save_keras_model(model: Any, path: Path) -> None:
 
 def export_saved_model(model: Any, folder: Path) -> None:
     """Write a SavedModel with Keras's endpoint `serve`."""
-    if not has_later_backbone(model):
+    if not has_backbone_after_0_5(model):
         model.export(folder, verbose=False)
         return
     stored = {id(one): tf.Variable(_halve(one), trainable=one.trainable) for one in model.variables}
@@ -57,7 +57,7 @@ def export_saved_model(model: Any, folder: Path) -> None:
 
 def halve_frozen_graph(model: Any, body: bytes) -> bytes:
     """Return a model's `frozen_inference_graph.pb`, with casts of float16 constants in place of its large ones."""
-    if not has_later_backbone(model):
+    if not has_backbone_after_0_5(model):
         return body
     graph = tf.compat.v1.GraphDef.FromString(body)
     for node in [node for node in graph.node if node.op == "Const"]:

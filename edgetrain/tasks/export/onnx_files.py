@@ -17,7 +17,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.export.keras_files import Weights, compare_outputs, keras_model, written
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
-from edgetrain.tasks.pretrained.table import has_later_backbone
+from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
 
 #: Packages with which Keras converts to ONNX, and the result is checked.
 CONVERTERS: Final = ("onnx", "onnxruntime", "tf2onnx")
@@ -66,7 +66,7 @@ def export_graph(model: Any, x: TensorSpec, path: Path) -> None:
     model(np.zeros((1, *x.shape), x.dtype))  # Keras exports only models that were called before
     model.export(path, format="onnx", verbose=False, input_signature=[example])
     _replace_erfc(path)
-    if has_later_backbone(model):
+    if has_backbone_after_0_5(model):
         _halve_constants(path)
 
 

@@ -165,9 +165,13 @@ def describe_choices() -> str:
     return "; ".join(f"from --{kind}: {', '.join(names[:-1])} or {names[-1]}" for kind, names in choices.items())
 
 
-def has_later_backbone(model: Any) -> bool:
-    """Return whether a Keras model has a backbone that version 5ca004a4 lacked. The programs of other models must keep their bytes."""
+def has_backbone_after_0_5(model: Any) -> bool:
+    """Return whether a Keras model has a backbone that release 0.5 lacked. The programs of other models must keep their bytes."""
     return not {*find_backbones(model)} <= {EFFICIENTNET.name, MOBILENET.name}
+
+
+#: Copies of the application from release 0.6 import this name.
+has_later_backbone: Final = has_backbone_after_0_5
 
 
 def find_backbones(model: Any) -> tuple[str, ...]:

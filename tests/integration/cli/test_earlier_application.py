@@ -11,21 +11,19 @@ from edgetrain.common.archives import unpack
 from edgetrain.deployment.packaging.layers import CACHE
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
+from tests.helpers.releases import COMMITS, read_released_file
 
 pytestmark = pytest.mark.slow
 
-#: The last commit before the modules and the handlers moved.
-COMMIT = "43c70d34"
+#: The last release before the modules and the handlers moved.
+RELEASE = "0.6"
 
 
 @pytest.fixture
 def application(tmp_path):
-    """Return a folder with the files that `edgetrain app` wrote at that commit, and with this checkout's caches."""
-    project = subprocess.run(["git", "show", f"{COMMIT}:pyproject.toml"], cwd=ROOT, capture_output=True, check=False)
-    if project.returncode:
-        pytest.skip(f"this clone lacks commit {COMMIT}: git fetch --unshallow")
-    (tmp_path / "pyproject.toml").write_bytes(project.stdout)
-    command = ["git", "archive", "--format=tar.gz", COMMIT, *read_application_patterns(tmp_path)]
+    """Return a folder with the files that `edgetrain app` wrote in that release, and with this checkout's caches."""
+    (tmp_path / "pyproject.toml").write_text(read_released_file(RELEASE, "pyproject.toml"))
+    command = ["git", "archive", "--format=tar.gz", COMMITS[RELEASE], *read_application_patterns(tmp_path)]
     folder = tmp_path / "application"
     unpack(subprocess.check_output(command, cwd=ROOT), folder)
     for cache in (CACHE, "node_modules"):

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import __version__, keys
 from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
 from edgetrain.errors import TransientError
@@ -118,6 +118,7 @@ def test_an_empty_deployment_works_and_only_its_record_of_changes_grows(new):
         document = deployment(new).doctor()
     assert (document.healthy, problems(document)) == (True, {"web app": "warn", "detection": "warn"}), document
     assert {ROUTES[name].key for name in list_reading_routes()} < {finding.what for finding in document.findings}
+    assert (document.release.oldest, document.release.steps) == (__version__, ())
     assert "round" in {finding.what for finding in document.findings}
     recorded = sorted(change.action for change in deployment(new).users.changes().changes)
     assert recorded == ["DownloadModel", "EnrolDevice", "InviteDevice", "RevokeDevice"]

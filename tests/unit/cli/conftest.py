@@ -114,6 +114,7 @@ def process(monkeypatch: pytest.MonkeyPatch) -> FakeProcess:
 @pytest.fixture
 def deployment(monkeypatch: pytest.MonkeyPatch, process: FakeProcess) -> FakeDeployment:
     monkeypatch.setattr("edgetrain.sdk.fleet.upgrading.read_outputs", lambda _: {})
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.read_outputs", lambda _: {})
     return _replace(monkeypatch, "embedded", FakeDeployment(process.events))
 
 

@@ -25,8 +25,8 @@ from edgetrain.tasks.registry import get_task
         ({"url": "file:///x/e", "dir_info": {"editable": True}}, "pip install --editable /x/e"),
         ({"url": "file:///y/e", "dir_info": {"editable": True}}, "make install"),
         (
-            {"url": "file:///x/e", "vcs_info": {"vcs": "git", "commit_id": "4fdb13f"}},
-            "pip install 'edgetrain @ git+file:///x/e@4fdb13f'",
+            {"url": "file:///x/e", "vcs_info": {"vcs": "git", "commit_id": "abc1234"}},
+            "pip install 'edgetrain @ git+file:///x/e@abc1234'",
         ),
         (
             {"url": "https://example.org/e.whl", "archive_info": {}},

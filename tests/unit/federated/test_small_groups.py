@@ -85,7 +85,7 @@ def test_the_search_for_planted_people_finds_them_only_in_a_grid_without_the_rul
         (3000, "regression", 2, "22cb2752ec7f8b8e"),
     ],
 )
-def test_without_a_minimum_trees_have_the_bytes_of_43c70d34(rows, kind, labels, digest):
+def test_without_a_minimum_trees_have_the_bytes_of_release_0_6(rows, kind, labels, digest):
     table = make_mixed_rows(rows, kind, labels)
     clients = [make_batch(*(one[at::3] for one in table)) for at in range(3)]
     model = train(make_learner(MIXED, kind, labels), lambda number: clients[number % 3 :], 13, min_group=1)

@@ -167,6 +167,7 @@ def test_late_log_lines_are_awaited_and_a_closed_log_is_named(monkeypatch):
 )
 def test_without_an_api_it_says_what_is_missing_and_hides_the_account(monkeypatch, read_stacks, levels, remedy):
     monkeypatch.setattr(examination, "read_stacks", read_stacks)
+    monkeypatch.setattr(examination, "read_release", lambda *_: None)
     monkeypatch.setattr(examination._Examination, "_check_parts", lambda *_: None)
     document = examination.examine(AWS, None, pytest.fail)
     assert ([finding.level for finding in document.findings], document.healthy) == (levels, "fail" not in levels)

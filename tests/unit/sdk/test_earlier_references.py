@@ -28,7 +28,7 @@ from tests.helpers.fakes.federation import CREATED
 from tests.helpers.fakes.stores import Failing
 
 #: Of 60 incomes, one is 2,371,456, and the others are at most 70,000.
-EARLIER = Path(__file__).with_name("reference_43c70d34.json").read_bytes()
+EARLIER = Path(__file__).with_name("reference_0_6.json").read_bytes()
 RICHEST = b"2400000"
 PUBLISHER = Publisher(FakeKms(), "key")
 LINEAGES = {"run": {"run_id": "r"}, "sites": {"sites": "north"}, "central": {"training_id": "t"}}

@@ -410,9 +410,9 @@ def test_clients_own_test_sets_do_not_join_a_tasks_test_set(federation, monkeypa
     assert task_data.import_data(federation, TASK, task_data.Split(2, 1.0, 0)) == first
 
 
-def test_a_data_set_that_release_5ca004a4_has_stored_keeps_its_sides(federation):
+def test_a_data_set_that_release_0_5_has_stored_keeps_its_sides(federation):
     """That release has imported the first 40 examples, for two clients."""
-    for key, body in json.loads(Path(__file__).with_name("dataset_5ca004a4.json").read_text()).items():
+    for key, body in json.loads(Path(__file__).with_name("dataset_0_5.json").read_text()).items():
         federation.data.put(key, body.encode() if key.endswith(".json") else base64.b64decode(body))
     train(federation, first := read_index(federation.data, TASK.name))
     later = imported(federation, range(49, -1, -1), 3)

@@ -11,7 +11,7 @@ from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.tasks.compiler.building import collect_notices, licence_files
 from edgetrain.tasks.compiler.built_programs import program_id_of
 from edgetrain.tasks.compiler.converting import Signature, program_of
-from edgetrain.tasks.compiler.half_precision import halve_kernels, must_keep_bytes, shrink_file
+from edgetrain.tasks.compiler.half_precision import halve_kernels, is_program_of_0_5, shrink_file
 from edgetrain.tasks.copies import copy_of
 from edgetrain.tasks.pretrained.kernel_grids import round_to_grid
 from edgetrain.tasks.pretrained.table import BACKBONES, EFFICIENTNET, find_backbones
@@ -77,8 +77,8 @@ def test_only_programs_of_earlier_versions_keep_their_matrices(name, is_earlier,
     BACKBONES[name].mark(backbone)
     assert hasattr(copy_of(backbone, (2,)), "licence") == (not is_earlier)
     part = copy_of(Sequential([Input((2,)), backbone.layers[0]]), (2,))
-    assert (find_backbones(part), must_keep_bytes(spec, part)) == ((name,), is_earlier)
-    assert not must_keep_bytes(spec.model_copy(update={"preprocessing": {INPUT_KIND: {}}}), part)
+    assert (find_backbones(part), is_program_of_0_5(spec, part)) == ((name,), is_earlier)
+    assert not is_program_of_0_5(spec.model_copy(update={"preprocessing": {INPUT_KIND: {}}}), part)
 
 
 @pytest.mark.parametrize(("repeats", "shrinks"), [(8, True), (1, False)], ids=["same shape", "it gives the shape"])

@@ -16,6 +16,7 @@ from localcloud.cloud import EmbeddedCloud
 from localcloud.cognito.keys import public_keys
 from localcloud.cognito.pools import find_client
 from localcloud.durable import StoreFailed
+from localcloud.durable.stopped import find_saved_item, read_saved_stacks
 from localcloud.loopback import Loopback
 from localcloud.moto_keeping import WRITTEN_BY
 from localcloud.tests.helpers.durable import Data, RecordingFiles, forget
@@ -86,10 +87,21 @@ def check_services(client: Any, known: dict[str, Any]) -> None:
     assert client("stepfunctions").describe_execution(executionArn=known["execution"])["status"] == "SUCCEEDED"
 
 
-def test_what_commit_4fdb13f_left_opens_whole_and_is_written_anew(tmp_path: Path) -> None:
-    kinds = check(stored("commit-4fdb13f", tmp_path))
+def test_what_release_0_1_left_opens_whole_and_is_written_anew(tmp_path: Path) -> None:
+    kinds = check(stored("release-0.1", tmp_path))
     assert kinds.isdisjoint({"key", "pool", "user"})
     assert check(tmp_path) == kinds
+    assert read_saved_stacks(tmp_path).keys() == {"S"}
+
+
+@pytest.mark.parametrize("name", ["release-0.1", "moto-5.2.5"])
+def test_a_stopped_cloud_is_read_and_not_converted(name: str, tmp_path: Path) -> None:
+    folder = stored(name, tmp_path)
+    before = (folder / "store.sqlite").read_bytes()
+    assert "AWS::Cognito::UserPool" in read_saved_stacks(folder)["S"].template
+    assert find_saved_item(folder, "t", "p") == {"pk": {"S": "p"}, "n": {"N": "1"}}
+    assert find_saved_item(folder, "t", "other") is None
+    assert (folder / "store.sqlite").read_bytes() == before
 
 
 def test_what_an_earlier_moto_wrote_opens_whole(tmp_path: Path) -> None:
@@ -106,9 +118,9 @@ def test_under_another_version_of_moto_stacks_are_rolled_out_again_and_all_is_th
     check(tmp_path)
 
 
-def test_people_and_keys_that_commit_76eb2ba_left_in_one_row_have_rows_of_their_own(tmp_path: Path) -> None:
+def test_people_and_keys_that_store_version_2_left_in_one_row_have_rows_of_their_own(tmp_path: Path) -> None:
     """If the process ends before the new rows are written, the old ones still exist."""
-    names, known = json.loads((stored("commit-76eb2ba", tmp_path) / "known.json").read_text())
+    names, known = json.loads((stored("store-version-2", tmp_path) / "known.json").read_text())
     files = RecordingFiles(ends_at=1)
     with pytest.raises(StoreFailed):
         Data(tmp_path, files)

@@ -18,7 +18,7 @@ from edgetrain.storage.rows import row_key
 from tests.helpers.fakes.schedules import DAY, DEVICES, Scheduled
 
 ATTEMPTS = row_keys.dynamo_attempts("toy")
-#: Rows as commit 43c70d34 has stored them.
+#: Rows as release 0.6 has stored them.
 EARLIER_ATTEMPT = json.loads(
     '{"id":"a","task":"toy","schedule":"retrain","architecture":"federated","due_at":"2026-03-02T03:00:00.000+00:00",'
     '"phase":"ended","input":{},"live_version":1,"version":2,"data_state":null,"place":"cloud","evaluations":[],"rollout":null,'

@@ -394,8 +394,8 @@ def test_what_a_tick_has_no_time_for_is_done_by_the_next(fleet, monkeypatch):
     assert row_keys.DYNAMO_REPORTS not in fleet.cloud.table.reads
 
 
-def test_rows_of_43c70d34_open_and_their_alarm_for_a_change_ends(fleet):
-    fleet.cloud.table.rows |= json.loads((Path(__file__).parent / "changed_43c70d34.json").read_text())
+def test_rows_of_release_0_6_open_and_their_alarm_for_a_change_ends(fleet):
+    fleet.cloud.table.rows |= json.loads((Path(__file__).parent / "changed_0_6.json").read_text())
     assert fleet.list_summaries() == [f"Device b {MOVED.format(500)}. It is the only one of 3 devices."]
     fleet.cloud.now += 2 * DAY + 3_540
     fleet.tick()

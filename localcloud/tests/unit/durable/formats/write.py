@@ -1,6 +1,6 @@
-"""Write the data directory `commit-4fdb13f.tar.xz`: `PYTHONPATH=CHECKOUT python write.py FOLDER`, with a checkout of that commit.
+"""Write the data directory `release-0.1.tar.xz`: `PYTHONPATH=CHECKOUT python write.py FOLDER`, with a checkout of that release.
 
-It uses the embedded cloud as that commit has it, and ends like `kill -9` does.
+It uses the embedded cloud as that release has it, and ends like `kill -9` does.
 """
 
 import json

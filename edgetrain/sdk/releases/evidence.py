@@ -1,0 +1,52 @@
+"""Decide which release wrote a deployment, from what it has recorded or else from its templates."""
+
+from typing import Final
+
+from edgetrain import __version__
+from edgetrain.contracts.upgrades import Upgrade
+from edgetrain.sdk.documents import DeployedRelease
+from edgetrain.sdk.releases.steps import list_steps, parse_release
+
+#: The releases that recorded no number -> texts that first appeared in their templates for storage and rounds, with any settings.
+MARKS: Final = {
+    "0.1": ("SealRound",),
+    "0.2": ("NoiseRoleArn",),
+    "0.3": ("ClientMemorySize",),
+    "0.4": ("PromoteResult",),
+    "0.5": ("AbandonedParts", "/uploads/*"),
+    "0.6": ("EVALUATIONS#",),
+}
+
+
+def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease:
+    """Describe a deployment that has recorded its release. An `upgrade` to another release has failed or is out of date."""
+    upgraded_from = None
+    if upgrade is not None and upgrade.after == release:
+        upgraded_from = upgrade.before
+    first = upgraded_from if release == __version__ else release
+    return DeployedRelease(
+        installed=__version__,
+        oldest=release,
+        newest=release,
+        is_recorded=True,
+        upgraded_from=upgraded_from,
+        steps=() if first is None else list_steps(first),
+    )
+
+
+def identify_by_templates(templates: str) -> DeployedRelease:
+    """Describe a deployment without a record. Templates that were edited, or are empty, give a range of releases."""
+    releases = list(MARKS)
+    marked = [release for release in releases if all(mark in templates for mark in MARKS[release])]
+    oldest = releases[0]
+    for release in releases:
+        if release not in marked:
+            break
+        oldest = release
+    newest = (marked or releases)[-1]
+    return DeployedRelease(installed=__version__, oldest=oldest, newest=newest, steps=list_steps(oldest))
+
+
+def is_newer(release: DeployedRelease) -> bool:
+    """Return whether a later release than the installed one wrote the deployment."""
+    return release.oldest is not None and parse_release(release.oldest) > parse_release(release.installed)

@@ -1,0 +1,34 @@
+"""Compare the numbers of releases, and read the steps between them from the manual's page, which a wheel includes."""
+
+import re
+from typing import Final
+
+from edgetrain.common.application.files import bundled_file
+from edgetrain.errors import UsageError
+from edgetrain.sdk.documents import UpgradeStep
+
+PAGE: Final = bundled_file("docs/upgrading.md")
+SECTION: Final = re.compile(r"^## From (\d+\.\d+)\n(.*?)(?=^## |\Z)", re.MULTILINE | re.DOTALL)
+STEP: Final = re.compile(r"^- \*([^*]+)\*: (.+)", re.MULTILINE)
+LINK: Final = re.compile(r"\[([^\]]+)\]\([^)]+\)")
+
+
+def parse_release(release: str) -> tuple[int, ...]:
+    """Return the numbers by which releases are ordered: (0, 10, 1) for `0.10.1`."""
+    return tuple(int(number) for number in re.findall(r"\d+", release)[:3])
+
+
+def list_steps(release: str) -> tuple[UpgradeStep, ...]:
+    """Return the steps that an upgrade from a release needs, as plain text. Raise `UsageError` if the page is missing."""
+    try:
+        page = PAGE.read_text(encoding="utf-8")
+    except OSError as error:
+        raise UsageError(f"{PAGE} cannot be read ({error.strerror}): restore it, or install Edgetrain again") from error
+    steps = []
+    for heading, section in SECTION.findall(page):
+        if parse_release(heading) < parse_release(release)[:2]:
+            continue
+        for topic, markdown in STEP.findall(section):
+            text = LINK.sub(r"\1", markdown).replace("**", "")
+            steps.append(UpgradeStep(release=heading, topic=topic, text=text))
+    return tuple(steps)

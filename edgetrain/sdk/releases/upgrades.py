@@ -1,0 +1,48 @@
+"""Before a deployment is updated: refuse a downgrade, and record the release whose templates are about to be replaced."""
+
+from dataclasses import dataclass
+
+from edgetrain import __version__
+from edgetrain.common.row_keys import DYNAMO_UPGRADE
+from edgetrain.contracts.upgrades import Upgrade
+from edgetrain.deployment.naming import RELEASE_OUTPUT
+from edgetrain.errors import UsageError
+from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.outputs import read_outputs
+from edgetrain.sdk.doctor.release import describe_release, describe_steps
+from edgetrain.sdk.releases.evidence import is_newer
+from edgetrain.sdk.releases.reading import read_release
+from edgetrain.storage.rows import TableRows
+
+
+@dataclass(frozen=True)
+class PlannedUpgrade:
+    """An upgrade that has not begun. Its `description` names both releases and the steps."""
+
+    rows: TableRows
+    upgrade: Upgrade
+    description: str
+
+    def record(self) -> None:
+        """Store the upgrade in the state table, so that the doctor can name its steps afterwards."""
+        self.rows.put(*DYNAMO_UPGRADE, self.upgrade)
+
+
+def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
+    """Return the upgrade that deploying would be, or None if no earlier release is deployed. Raise `UsageError` for a later one."""
+    outputs = read_outputs(connection)
+    if outputs.get(RELEASE_OUTPUT) == __version__:
+        return None
+    release = read_release(connection, outputs)
+    if release is None or release.oldest is None:
+        return None
+    if is_newer(release):
+        raise UsageError(
+            f"release {release.oldest} wrote this deployment, and the installed {__version__} may not read its data: "
+            f"install {release.oldest} or later"
+        )
+    return PlannedUpgrade(
+        TableRows(connection.client("dynamodb"), outputs["LedgerTable"]),
+        Upgrade(before=release.oldest, after=__version__),
+        f"from {describe_release(release)} to {__version__}; {describe_steps(release)}",
+    )

@@ -1,0 +1,54 @@
+"""Read stacks and items from the data directory of a stopped cloud. Nothing is converted or changed, and moto is not loaded."""
+
+import json
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from localcloud.durable.store import FILE, check_version
+from localcloud.errors import StoreUnreadable
+
+#: The kinds of rows for CloudFormation's stacks and DynamoDB's items.
+STACK: Final = "stack"
+ITEM: Final = "item"
+
+
+class SavedStack(NamedTuple):
+    """The text of a stack's template, and its outputs by name."""
+
+    template: str
+    outputs: dict[str, str]
+
+
+def read_saved_stacks(folder: Path) -> dict[str, SavedStack]:
+    """Return the stacks by name. Raise `StoreUnreadable` if the store is damaged, or of a later version."""
+    stacks = {}
+    for row in _read_rows(folder, "select text from rows where kind = ?", STACK):
+        outputs = {output["key"]: output["value"] for output in row["outputs"]}
+        stacks[row["name"]] = SavedStack(row["template"], outputs)
+    return stacks
+
+
+def find_saved_item(folder: Path, table: str, *key: str) -> dict[str, Any] | None:
+    """Return the item with this key of strings in DynamoDB's format, or None. Raises `StoreUnreadable`."""
+    name = json.dumps([["S", part] for part in key])
+    rows = _read_rows(folder, "select text from rows where kind = ? and owner = ? and name = ?", ITEM, table, name)
+    return rows[0] if rows else None
+
+
+def _read_rows(folder: Path, query: str, *values: str) -> list[dict[str, Any]]:
+    path = folder.absolute() / FILE
+    try:
+        if not path.exists():
+            return []
+        # A killed cloud has its last rows in the log. Without a log, `immutable` keeps SQLite from creating one.
+        access = "mode=ro" if path.with_name(f"{FILE}-wal").exists() else "immutable=1"
+        with closing(sqlite3.connect(f"{path.as_uri()}?{access}", uri=True)) as database:
+            if check_version(database, path) == 0:
+                return []
+            return [json.loads(text) for (text,) in database.execute(query, values)]
+    except (sqlite3.DatabaseError, OSError, ValueError) as error:
+        raise StoreUnreadable(
+            f"{path} cannot be read ({error})", "check its permissions, or restore it from a backup"
+        ) from error

@@ -1,0 +1,19 @@
+"""The commits of the releases that did not print their number, from the table in docs/upgrading.md."""
+
+import re
+import subprocess
+
+import pytest
+
+from tests.helpers.project import ROOT
+
+#: Release -> commit.
+COMMITS = dict(re.findall(r"^\| (\d\.\d) \| `(\w+)` \|$", (ROOT / "docs/upgrading.md").read_text(), re.MULTILINE))
+
+
+def read_released_file(release: str, path: str) -> str:
+    """Return a file as a release had it. Skip the test in a clone without that history."""
+    commit = COMMITS[release]
+    if subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True, check=False).returncode:
+        pytest.skip(f"this clone lacks release {release}: git fetch --unshallow")
+    return subprocess.check_output(["git", "show", f"{commit}:{path}"], cwd=ROOT, text=True)

@@ -1,0 +1,146 @@
+"""The doctor names the release of a deployment, before and after an upgrade."""
+
+import json
+from types import SimpleNamespace
+
+import pytest
+from botocore.exceptions import ClientError
+
+from edgetrain import __version__
+from edgetrain.cli.doctor import machine, releases
+from edgetrain.common.row_keys import DYNAMO_UPGRADE
+from edgetrain.contracts.upgrades import Upgrade
+from edgetrain.errors import UsageError
+from edgetrain.sdk.releases.evidence import MARKS, identify_by_templates
+from edgetrain.sdk.releases.reading import REQUIRED_STACKS
+from edgetrain.sdk.releases.upgrades import plan_upgrade
+from edgetrain.storage.rows import row_item
+from localcloud.durable import Row, Store
+from tests.helpers.releases import read_released_file
+
+OUTPUTS = {"LedgerTable": "table", "StateMachineArn": "machine"}
+TEMPLATE_OF_0_3 = "SealRound NoiseRoleArn ClientMemorySize"
+
+
+class Account:
+    """A connection to the user's own stack and its state table. Without a `template`, reading it is denied."""
+
+    stack = "Mine"
+
+    def __init__(self, template=None, **outputs):
+        self.template = template
+        self.outputs = OUTPUTS | outputs
+        self.stored = {}
+
+    def client(self, service):
+        return self
+
+    def describe_stacks(self, **asked):
+        outputs = [{"OutputKey": f"Edgetrain{name}", "OutputValue": value} for name, value in self.outputs.items()]
+        return {"Stacks": [{"StackName": self.stack, "StackStatus": "UPDATE_COMPLETE", "Outputs": outputs}]}
+
+    def get_template(self, **asked):
+        assert asked == {"StackName": self.stack}
+        if self.template is None:
+            raise ClientError({"Error": {"Code": "AccessDenied"}}, "GetTemplate")
+        return {"TemplateBody": {"Resources": self.template}}
+
+    def put_item(self, **asked):
+        self.stored = {"Item": asked["Item"]}
+
+    def get_item(self, **asked):
+        return self.stored
+
+
+def store_stack(folder, outputs, template="", upgrade=None):
+    listed = [{"key": name, "value": value} for name, value in outputs.items()]
+    stack = {"name": "EdgetrainFederated", "template": template, "outputs": listed}
+    store = Store(folder)
+    store.put(Row("stack", "", "first", json.dumps(stack)))
+    if upgrade is not None:
+        key = json.dumps([["S", part] for part in DYNAMO_UPGRADE])
+        store.put(Row("item", "table", key, json.dumps(row_item(*DYNAMO_UPGRADE, upgrade))))
+    store.close()
+
+
+@pytest.mark.parametrize("release", MARKS)
+def test_each_unnumbered_release_is_recognised_by_its_own_templates(release):
+    paths = [f"tests/infrastructure/snapshots/{stack}.json" for stack in REQUIRED_STACKS]
+    found = identify_by_templates("".join(read_released_file(release, path) for path in paths))
+    assert (found.oldest, found.newest, found.is_recorded) == (release, release, False)
+    assert {step.release for step in found.steps} & MARKS.keys() == {later for later in MARKS if later >= release}
+
+
+@pytest.mark.parametrize(
+    ("template", "oldest", "newest"), [(None, "0.1", "0.6"), ("SealRound NoiseRoleArn PromoteResult", "0.2", "0.4")]
+)
+def test_unreadable_or_edited_templates_give_a_range_with_all_its_steps(template, oldest, newest):
+    (finding,) = releases.check_cloud(Account(template))
+    assert f"between {oldest} and {newest}" in finding.found
+    assert f'to "From {oldest}"' in finding.do
+
+
+def test_the_steps_outlast_the_upgrade_and_the_warning_does_not():
+    account = Account(TEMPLATE_OF_0_3)
+    plan_upgrade(account).record()
+    (before,) = releases.check_cloud(account)
+    assert (before.level, before.release.oldest) == ("warn", "0.3")
+    account.outputs["Release"] = __version__
+    assert plan_upgrade(account) is None
+    (after,) = releases.check_cloud(account)
+    assert (after.level, after.release.upgraded_from) == ("ok", "0.3")
+    assert after.release.steps == before.release.steps
+
+
+def test_a_newer_deployment_gets_a_warning_and_is_not_downgraded():
+    major, minor, _ = __version__.split(".")
+    newer = f"{major}.{int(minor) + 100}.0"
+    account = Account(Release=newer)
+    (finding,) = releases.check_cloud(account)
+    assert (finding.level, finding.found) == ("warn", f"{newer}, newer than the installed {__version__}")
+    assert finding.release.steps == ()
+    with pytest.raises(UsageError, match=f"install {newer} or later"):
+        plan_upgrade(account)
+
+
+def test_up_records_an_upgrade_before_it_deploys(edgetrain_, deployment, monkeypatch):
+    upgrade = SimpleNamespace(description="from 0.3", record=lambda: deployment.events.append("record"))
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: upgrade)
+    assert "Upgrading from 0.3." in edgetrain_("up", "--detach", "--no-web").stderr
+    steps = [event.split()[0] for event in deployment.events]
+    assert steps.index("record") < steps.index("deploy")
+
+
+def test_a_stopped_data_directory_in_text_and_json(edgetrain_, tmp_path, monkeypatch):
+    monkeypatch.setattr(machine, "of_every_target", list)
+    monkeypatch.setattr(machine, "of_the_embedded_cloud", lambda *_: [])
+    folder = tmp_path / "what? #1"
+    store_stack(folder, OUTPUTS, TEMPLATE_OF_0_3)
+    doctor = ("doctor", "--data-dir", str(folder))
+    brief = edgetrain_(*doctor)
+    assert (brief.code, len(brief.stdout.splitlines())) == (0, 2)
+    assert brief.stdout.startswith("warn  release: 0.3 (judging by its templates), older than")
+    printed = edgetrain_(*doctor, "--verbose").stdout
+    steps = edgetrain_(*doctor, "--json").document["release"]["steps"]
+    assert steps[-1]["release"] == "0.3"
+    assert all(step["text"] in printed for step in steps)
+    assert "](" not in printed
+    assert [path.name for path in folder.iterdir()] == ["store.sqlite"]
+
+
+@pytest.mark.parametrize(("after", "upgraded_from"), [(__version__, "0.5"), ("99.0.0", None)])
+def test_only_an_upgrade_that_has_arrived_counts(tmp_path, after, upgraded_from):
+    store_stack(tmp_path, OUTPUTS | {"Release": __version__}, upgrade=Upgrade(before="0.5", after=after))
+    (finding,) = releases.check_data_dir(tmp_path)
+    assert (finding.level, finding.release.upgraded_from) == ("ok", upgraded_from)
+
+
+def test_without_evidence_it_does_not_guess(tmp_path):
+    assert list(releases.check_data_dir(tmp_path)) == []
+    store_stack(tmp_path, {"LedgerTable": "table"})
+    (only_storage,) = releases.check_data_dir(tmp_path)
+    assert only_storage.found.startswith("unknown, because")
+    (tmp_path / "store.sqlite").write_text("not a database")
+    (damaged,) = releases.check_data_dir(tmp_path)
+    assert (damaged.level, damaged.found) == ("warn", "unknown")
+    assert "backup" in damaged.do
