@@ -157,17 +157,6 @@ def test_a_deviation_has_a_column_of_its_own() -> None:
     assert [path for path in MANUAL if re.search(r"^\|.*\d[ %]*±", (ROOT / path).read_text(), re.M)] == []
 
 
-# --- decision records
-
-DECISIONS = sorted((ROOT / "docs" / "adr").glob("*.md"))
-MAX_WORDS_OF_DECISIONS = 28_000
-
-
-def test_the_decision_records_stay_short() -> None:
-    words = sum(len(path.read_text().split()) for path in DECISIONS)
-    assert 0 < words <= MAX_WORDS_OF_DECISIONS, "cut as much as you add: CONTRIBUTING.md#writing-the-manual"
-
-
 # --- links
 
 

@@ -13,11 +13,11 @@ MAX_WORDS = {
     ("README.md",): 1_257,
     ("CONTRIBUTING.md",): 1_200,
     ("docs", "docs/tutorials"): 52_000,
-    ("docs/adr",): 32_000,
+    ("docs/adr",): 28_000,
     ("docs/reference",): 35_200,
     ("docs/contributing",): 4_500,
     ("benchmarks",): 7_400,
-    ("CHANGELOG.md",): 2_300,
+    ("CHANGELOG.md",): 1_200,
     (OTHER_PAGES,): 10_200,
 }
 GENERATED_PAGES = {Path("docs/reference/commands.md"), Path("docs/reference/python.md")}
