@@ -277,7 +277,7 @@ def test_real_clients_get_fedsgd_with_a_weight_decay_for_their_rows(folder, chan
     assert defined["run_defaults"].fedsgd == fedsgd
 
 
-@pytest.mark.parametrize(("faults", "weights"), [(20, {"no": 0.526, "yes": 10.0}), (41, None)])
+@pytest.mark.parametrize(("faults", "weights"), [(20, {"no": 0.526, "yes": 20.0}), (41, None)])
 def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(folder, faults, weights):
     """The first client has no row of the rare class, and the second spells both classes differently."""
     first, second = (
@@ -293,4 +293,26 @@ def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(
     assert [*defined["class_weight"].values()] == [*weights.values()]
     assert [*defined["class_weight"]] == [*defined["labels"]]
     assert defined["metrics"] == ("balanced_accuracy", "accuracy")
-    assert defined["client"].weight_decay == pytest.approx(1.5 / (4 / (1 / 380 + 1 / 20)) ** 0.5, rel=0.02)
+    assert defined["client"].weight_decay == pytest.approx(2 * 1.5 / (4 / (1 / 380 + 1 / 20)) ** 0.5, rel=0.02)
+
+
+@pytest.mark.parametrize(
+    ("counts", "changed", "factor", "widths"),
+    [
+        ((900, 10), {}, 2, ["32"]),
+        ((900, 40), {}, 1.5, ["32"]),
+        ((20_000, 400), {}, 1.05, ["32"]),
+        ((20_000, 500), {}, 1, ["128", "128"]),
+        ((20_000, 490, 10), {"classes": ("x", "y", "z")}, 1, ["128", "128"]),
+        ((900, 40), {"is_sample": True}, 1, ["32"]),
+    ],
+)
+def test_few_rare_rows_get_more_than_balanced_weight_in_a_small_network(folder, counts, changed, factor, widths):
+    survey = survey_tables(tables_in(folder(["a", "b", "kind"], _rows("xyxy"))))
+    survey = replace(survey, counts=counts, rows=sum(counts), **changed)
+    assert re.findall(r"Dense\((\d+)", task_source(survey)) == widths
+    for has_trees, expected in ((False, factor), (True, 1)):
+        defined: dict = {}
+        exec(task_source(survey, has_trees=has_trees), defined)  # noqa: S102
+        usual, *rare = np.multiply([*defined["class_weight"].values()], counts)
+        np.testing.assert_allclose(rare, expected * usual, rtol=0.01)
