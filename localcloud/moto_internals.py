@@ -82,13 +82,21 @@ def __getattr__(name: str) -> Any:
 
 def look_up_once(file_loader: Any) -> None:
     """Have moto keep what it would look up again: the services' models, which `file_loader` reads, and the names of its own methods."""
-    from moto.core import loaders, responses, utils
+    from moto.core import loaders, utils
     from moto.core.base_backend import AccountSpecificBackend
 
     loader = loaders.create_loader()
     loader.file_loader = file_loader
     utils.create_loader = lambda: loader
     AccountSpecificBackend.get_session()._session.register_component("data_loader", loader)
+    list_methods_once()
+
+
+@cache
+def list_methods_once() -> None:
+    """Have moto keep the names of its handlers' methods, which it would list again for each request."""
+    from moto.core import responses, utils
+
     responses.method_names_from_class = cache(utils.method_names_from_class)
 
 

@@ -16,7 +16,7 @@ from localcloud.tests.helpers.descriptions import share_service_descriptions
 from localcloud.tests.helpers.signals import let_children_get_signals
 from tests.helpers.cloud.session import api, cloud
 from tests.helpers.cloud.target import in_an_account
-from tests.parts.part import is_quick
+from tests.parts.quick import mark_quick_tests
 
 __all__ = ["api", "cloud"]  # fixtures: the folders with deployments share one cloud
 
@@ -66,15 +66,13 @@ def kind_of(path: Path) -> str:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    for item in items:
-        if not item.path.is_relative_to(HERE):
-            continue
+    own = [item for item in items if item.path.is_relative_to(HERE)]
+    for item in own:
         kind = kind_of(item.path)
         if kind not in KINDS:
             raise pytest.UsageError(f"{item.path}: a test lives in one of tests/{{{','.join(KINDS)}}}/")
         item.add_marker(kind)
-        if is_quick(item.path.relative_to(HERE.parent).as_posix(), {mark.name for mark in item.iter_markers()}):
-            item.add_marker("quick")
+    mark_quick_tests(own)
     if in_an_account():
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("account") is None])
         items[:] = [item for item in items if item.get_closest_marker("account") is not None]

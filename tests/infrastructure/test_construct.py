@@ -45,7 +45,6 @@ def test_with_defaults_it_passes_cdk_nag_and_exports_nothing(stack):
         FederatedTraining(stack, "Second")
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("image_uri", [None, "123456789012.dkr.ecr.eu-west-1.amazonaws.com/serve:v1"])
 def test_serving_adds_the_shared_endpoint_which_callers_may_only_invoke(stack, image_uri):
     made = FederatedTraining(stack, "Federation", encryption_key=kms.Key(stack, "Key", enable_key_rotation=True))
@@ -79,7 +78,6 @@ def test_a_wrong_setting_of_serving_is_named(stack):
             made.add_serving(**{name: value})
 
 
-@pytest.mark.quick
 def test_updates_can_expire_by_a_function_that_cannot_read_them(stack):
     FederatedTraining(stack, "Federation", keep_updates_days=30)
     nag.check(stack.node.root)
@@ -136,7 +134,6 @@ def test_every_prop_reaches_its_resources(stack):
     assert "encryption_key is imported" in Path(stack.node.root.outdir, "Shop.metadata.json").read_text()
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("known", ["name", "alias", "key", "no key"])
 def test_the_key_of_an_existing_bucket_is_granted_only_for_that_bucket(stack, known):
     arn = "arn:aws:kms:eu-west-1:111122223333:key/ward"

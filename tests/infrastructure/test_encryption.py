@@ -36,6 +36,9 @@ USES = {
     "s3:PutObject": "kms:GenerateDataKey",
 }
 
+# These tests need a further synthesis.
+pytestmark = pytest.mark.not_quick
+
 
 @pytest.fixture(scope="module")
 def own(tmp_path_factory: pytest.TempPathFactory) -> Assembly:

@@ -19,6 +19,9 @@ NOTEBOOK = "AWS::SageMaker::NotebookInstance"
 #: SageMaker's limit for a lifecycle script, in base64.
 MAX_CHARACTERS = 16_384
 
+# These tests need a further synthesis.
+pytestmark = pytest.mark.not_quick
+
 
 @pytest.fixture(scope="module")
 def with_notebook(tmp_path_factory: pytest.TempPathFactory) -> Assembly:

@@ -10,7 +10,7 @@ from functools import cache
 from tests.helpers.project import ROOT
 from tests.parts.repeats import REPEATS
 
-#: Every test in these files is part of `make test`, unless it has the mark `slow`.
+#: Every test in these files is part of `make test`, unless it has the mark `slow`, `not_quick` or `sampled`.
 PRIVACY_AND_ACCESS = (
     *(
         "tests/unit/clients/site/*",
@@ -43,8 +43,12 @@ def is_of_privacy_or_access(file: str) -> bool:
 
 def is_quick(file: str, marks: Collection[str]) -> bool:
     """Return whether `make test` runs a test of this file, whose path starts with `tests/`."""
+    if "quick" in marks:
+        return True
+    if "slow" in marks or "not_quick" in marks:
+        return False
     is_logic = file.startswith("tests/unit/") and "tensorflow" not in marks
-    return "quick" in marks or ("slow" not in marks and (is_logic or is_of_privacy_or_access(file)))
+    return is_logic or is_of_privacy_or_access(file)
 
 
 @dataclass(frozen=True)

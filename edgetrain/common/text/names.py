@@ -12,7 +12,9 @@ UNSEEN: Final = dict.fromkeys(map(ord, "\u00ad\u200b\u200c\u200d\u200e\u200f\u20
 
 def plain(text: str) -> str:
     """Normalise text for comparison: ignore letter case, spaces, full-width letters, the form of accents, and invisible characters."""
-    return " ".join(unicodedata.normalize("NFKC", text.translate(UNSEEN)).casefold().split())
+    if not text.isascii():
+        text = unicodedata.normalize("NFKC", text.translate(UNSEEN))
+    return " ".join(text.casefold().split())
 
 
 def merge_spellings(names: Iterable[str]) -> list[str]:

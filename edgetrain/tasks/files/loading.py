@@ -2,10 +2,12 @@
 
 import hashlib
 import inspect
+import os
 import re
 import sys
 from collections.abc import Callable, Mapping
-from importlib.metadata import EntryPoint, entry_points
+from functools import lru_cache
+from importlib.metadata import EntryPoint, EntryPoints, entry_points
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
@@ -167,7 +169,15 @@ def file_of_task(task: Task) -> Path | None:
 
 def installed_tasks() -> dict[str, EntryPoint]:
     """Return the entry points of the group `edgetrain.tasks` by name, without importing them."""
-    return {point.name: point for point in entry_points(group=GROUP)}
+    folders = [Path(folder) for folder in sys.path]
+    change_times = tuple((folder, folder.stat().st_mtime_ns) for folder in folders if os.access(folder, os.F_OK))
+    return {point.name: point for point in _read_entry_points(change_times)}
+
+
+@lru_cache(maxsize=1)
+def _read_entry_points(_change_times: tuple[tuple[Path, int], ...]) -> EntryPoints:
+    """Read all installed packages' entry points for tasks. The result is kept until a folder on Python's path changes."""
+    return entry_points(group=GROUP)
 
 
 def task_of_entry_point(point: EntryPoint) -> Task:

@@ -14,7 +14,7 @@ from moto import mock_aws
 
 from localcloud.dynamodb import is_plain_value
 from localcloud.moto_app import MANAGED_POLICIES
-from localcloud.moto_internals import serialise_unchanged
+from localcloud.moto_internals import list_methods_once, serialise_unchanged
 
 MOTO = threading.RLock()
 
@@ -23,6 +23,7 @@ MOTO = threading.RLock()
 def fake_aws() -> Iterator[None]:
     """Answer boto3 with moto, but without AWS's managed policies, which it would read at the beginning and at the end."""
     serialise_unchanged(is_plain_value)
+    list_methods_once()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(MANAGED_POLICIES, "false")
         with mock_aws():

@@ -4,6 +4,7 @@ import hashlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
+from functools import lru_cache
 from typing import Any
 
 from edgetrain.common.pieces import Body
@@ -272,4 +273,10 @@ def memory_stores() -> RoundStores:
 
 
 def _stored(key: str, version: int, body: bytes) -> StoredObject:
-    return StoredObject(key, str(version), hashlib.sha256(body).hexdigest(), len(body))
+    return StoredObject(key, str(version), _compute_sha256(bytes(body)), len(body))
+
+
+@lru_cache(maxsize=64)
+def _compute_sha256(body: bytes) -> str:
+    """Return a checksum, which every read of an object asks for again."""
+    return hashlib.sha256(body).hexdigest()

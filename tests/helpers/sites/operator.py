@@ -53,7 +53,7 @@ from edgetrain.server.state.fleet.sites import SiteStore, waking
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.api import FakeContext
 from tests.helpers.fakes.contributions import MemoryTasks
-from tests.helpers.fakes.devices import API, FakeKms
+from tests.helpers.fakes.devices import API, FakeKms, MemoryTable
 from tests.helpers.fakes.programs import ToyProgram
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import RUN, Federation
@@ -122,6 +122,8 @@ class Operator(Federation):
     """A deployment without data. `heard` has every request of a site, and `gone` the sites that cannot be woken."""
 
     now: float = field(default_factory=lambda: datetime.now(UTC).timestamp())
+    #: The rows of sites and devices.
+    table: MemoryTable = field(default_factory=MemoryTable)
     waiting: MemoryTasks = field(default_factory=MemoryTasks)
     sites: dict[str, PlayedSite] = field(default_factory=dict)
     woken: list[tuple[str, WakeMessage]] = field(default_factory=list)
@@ -230,6 +232,8 @@ class Operator(Federation):
         for item in dynamodb.scan(TableName="ledger")["Items"]:
             if RUN in item["PK"]["S"] + item["SK"]["S"]:
                 dynamodb.delete_item(TableName="ledger", Key={"PK": item["PK"], "SK": item["SK"]})
+        for partition, rows in self.table.rows.items():
+            self.table.rows[partition] = {key: row for key, row in rows.items() if RUN not in partition + key}
         self.stores.runs.delete(list(self.stores.runs.versions("runs/")))
 
     def outcome(self, site: str) -> SiteOutcome:

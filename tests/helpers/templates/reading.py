@@ -3,7 +3,7 @@
 import json
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -30,11 +30,13 @@ class Assembly:
     """A cloud assembly on disk."""
 
     folder: Path
+    _templates: dict[str, str] = field(default_factory=dict, init=False, compare=False, repr=False)
 
     def template(self, stack: str) -> dict[str, Any]:
         """Return a template, with the other stack's own value in place of each look-up."""
-        template = self.raw_template(stack)
-        return follow_look_ups(template, self.raw_template)
+        if stack not in self._templates:
+            self._templates[stack] = json.dumps(follow_look_ups(self.raw_template(stack), self.raw_template))
+        return json.loads(self._templates[stack])  # a copy, which the caller may change
 
     def raw_template(self, stack: str) -> dict[str, Any]:
         return json.loads((self.folder / f"{stack}.template.json").read_text())

@@ -103,6 +103,7 @@ def test_joined_rows_give_the_model_and_the_baselines_of_single_updates(monkeypa
     assert int(warning.split("about ")[1].split()[0].replace(",", "")) == pytest.approx(kilobytes, rel=0.3)
 
 
+@pytest.mark.slow
 def test_the_file_is_parsed_once_and_all_is_saved_before_the_baselines(monkeypatch):
     parsed, split, saved = [], sheets.split_text, []
     monkeypatch.setattr(sheets, "split_text", lambda *given: parsed.append(1) or split(*given))
@@ -121,6 +122,7 @@ def test_the_file_is_parsed_once_and_all_is_saved_before_the_baselines(monkeypat
         assert ("&lt;wet&gt;" in page, "<wet>" in page) == (True, False)
 
 
+@pytest.mark.slow
 def test_a_full_disk_keeps_the_results_elsewhere_and_the_folder_empty(monkeypatch, tmp_path):
     def fill(file, _pieces):
         if any(file.parent.iterdir()):
@@ -152,6 +154,7 @@ def test_a_folder_is_refused_before_the_work():
     assert [*Path().iterdir()] == [Path("soil.csv")]
 
 
+@pytest.mark.slow
 def test_a_long_table_is_streamed_with_the_answers_of_single_rows(monkeypatch):
     simulate(save="trial")
     Path("new.csv").write_text(Path("soil.csv").read_text().replace("loam", "peat"))

@@ -159,6 +159,7 @@ def test_fewer_examples_are_not_mistaken_for_recognising_clients(tmp_path, monke
     assert ("more data may help" in found.conclusion) != has_own_levels
 
 
+@pytest.mark.slow
 def test_a_private_run_has_baselines_only_on_request_and_in_no_file(simulate, monkeypatch, tmp_path):
     monkeypatch.setattr("edgetrain.sdk.simulation.baselines.measuring.FinishedRun.is_cheap", True)
     private = {"noise_multiplier": 1.0, "privacy_clip_norm": 1.0}

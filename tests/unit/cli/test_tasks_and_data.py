@@ -212,7 +212,7 @@ def test_a_broken_package_leaves_the_other_tasks(edgetrain_, monkeypatch):
         EntryPoint("theirs", "a_package_of_nobody:Task", own.GROUP),
         EntryPoint("starter", "edgetrain.tasks.files.starter:OwnTask", own.GROUP),
     ]
-    monkeypatch.setattr(own, "entry_points", lambda *, group: points)
+    monkeypatch.setattr(own, "installed_tasks", lambda: {point.name: point for point in points})
     outcome = edgetrain_("tasks", "list", "--json")
     assert [task["name"] for task in outcome.document["tasks"]] == [
         "detection",

@@ -196,6 +196,7 @@ def test_python_passes_its_options():
     assert result.predict("day.beads").values.argmax(1).tolist() == [1, 1, 0, 0, 1, 1]
 
 
+@pytest.mark.slow
 def test_it_is_imported_again_after_its_classes_or_settings_have_changed(run, edgetrain_, federation):
     command = "data import --task shades --data strings"
     run(command)
@@ -251,6 +252,7 @@ def test_a_file_keeps_its_earlier_side_with_another_seed(task):
     assert [part.x.tolist() for part in second] == [part.x.tolist() for part in parts]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("options", "refusal"),
     [

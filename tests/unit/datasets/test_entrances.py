@@ -91,6 +91,7 @@ def by_predict(kind, folder, monkeypatch):
 ENTRANCES = {"import": by_import, "simulate": by_simulate, "site": by_site, "device": by_device, "predict": by_predict}
 
 
+@pytest.mark.sampled(9)
 @pytest.mark.parametrize("entrance", ENTRANCES)
 @pytest.mark.parametrize("name", KINDS)
 def test_every_entrance_reads_the_same_examples(tmp_path, monkeypatch, name, entrance):
@@ -98,6 +99,7 @@ def test_every_entrance_reads_the_same_examples(tmp_path, monkeypatch, name, ent
     assert ENTRANCES[entrance](KINDS[name], tmp_path, monkeypatch) == EXPECTED
 
 
+@pytest.mark.sampled(10)
 @pytest.mark.parametrize("read", [*ENTRANCES.values(), by_evaluate])
 @pytest.mark.parametrize("name", LAYOUTS)
 def test_every_entrance_finds_the_labels_and_the_sensors(tmp_path, monkeypatch, name, read):

@@ -16,6 +16,7 @@ from stacks.project import PROJECT
 from tests.helpers.fakes.checkouts import write_checkout
 
 
+@pytest.mark.slow
 def test_every_part_of_the_functions_layer_is_a_source():
     """Otherwise `edgetrain up` would deploy an earlier version of a file that was changed."""
     found = find_sources(PROJECT, artifacts.ASSEMBLY)

@@ -84,6 +84,7 @@ def test_what_is_published_is_seen(publisher, web, site, tmp_path):
     assert web.ask("/.sources").status == 403
 
 
+@pytest.mark.slow
 def test_the_page_gets_the_deployments_settings(publisher, web, tmp_path):
     publish(publisher, bundle(tmp_path))
     answer = web.ask("/config.json")

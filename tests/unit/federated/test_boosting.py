@@ -53,6 +53,7 @@ def test_a_small_table_is_learned_as_well_as_by_scikit_learn(name):
     assert own > estimator().fit(x[::2], y[::2]).score(x[1::2], y[1::2]) - 0.02
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("kind", "labels"), KINDS)
 def test_any_division_gives_the_same_bytes_in_c_and_numpy(kind, labels):
     rows = make_mixed_rows(1100, kind, labels)

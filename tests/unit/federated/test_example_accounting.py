@@ -97,6 +97,7 @@ def test_steps_within_those_of_a_round_never_have_a_larger_epsilon(rounds: int, 
     )
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     "releases",
     [

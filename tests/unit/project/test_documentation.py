@@ -5,6 +5,7 @@ import json
 import os
 import re
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -160,6 +161,7 @@ def test_a_deviation_has_a_column_of_its_own() -> None:
 # --- links
 
 
+@cache
 def anchors(text: str) -> set[str]:
     """Return the anchors that GitHub generates for a page's headings."""
     found: dict[str, int] = {}

@@ -23,8 +23,12 @@ class Listing:
 
 sys.exit(pytest.main(["--collect-only", "-qqq", *sys.argv[2:]], plugins=[Listing()]))
 """
-#: Tests of privacy and access that take too long for `make test`: each runs without one grant after the other.
-REMOVING_GRANTS = {"test_a_run_needs_each_of_its_grants", "test_each_route_needs_its_grants"}
+#: Tests of privacy and access that try each grant. CI runs them after a change to the templates, the steps or the API.
+OF_EACH_GRANT = {
+    "test_what_no_request_needs_is_known",
+    "test_a_run_needs_each_of_its_grants",
+    "test_each_route_needs_its_grants",
+}
 
 
 @pytest.fixture(scope="module")
@@ -47,9 +51,21 @@ def test_every_test_is_in_exactly_one_part(collected):
     assert {test: names for test, names in homes.items() if len(names) != 1} == {}
 
 
-def test_make_test_has_the_tests_of_privacy_and_access(collected):
-    left = {name for file, name, marks in collected if is_of_privacy_or_access(file) and "quick" not in marks}
-    assert left == REMOVING_GRANTS
+def test_ci_runs_the_tests_of_privacy_and_access_after_every_change(collected):
+    files = {part: set(part.files()) for part in choose_parts(["test", "test-changed"], changed=[])}
+    left = {
+        name
+        for file, name, marks in collected
+        if is_of_privacy_or_access(file) and not any(file in files[part] and part.selects(marks) for part in files)
+    }
+    assert left == OF_EACH_GRANT
+
+
+def test_make_test_has_some_cases_of_each_sampled_test_but_not_all(collected):
+    sampled = [(f"{file}::{name.partition('[')[0]}", marks) for file, name, marks in collected if "sampled" in marks]
+    quick = {test for test, marks in sampled if "quick" in marks}
+    assert quick
+    assert quick == {test for test, marks in sampled if "quick" not in marks}
 
 
 def test_ci_runs_another_test_in_place_of_each_repeat(collected):

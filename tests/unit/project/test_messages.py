@@ -92,6 +92,7 @@ def find_unknown_options(messages: list[Message]) -> dict[str, set[str]]:
     return found
 
 
+@pytest.mark.slow
 def test_each_suggested_command_parses():
     lines = [line for message in list_messages() for line in find_commands(message)]
     assert len(lines) > 400

@@ -104,6 +104,7 @@ def test_a_failed_evaluation_names_its_client(root: Path) -> None:
         simulate(root, "evaluate = lambda weights, data: {'loss': 1 / (data[0] < 3)}")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("options", "message"),
     [

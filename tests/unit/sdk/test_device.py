@@ -112,6 +112,7 @@ def read_examples(data, spec=TABLE, settings=None):
     return DataFolder(data, print, settings).examples(spec)
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_kind_of_input_is_answered_and_trained_on(cloud, start, data, kind):
     spec, make = KINDS[kind]
@@ -154,6 +155,7 @@ def test_a_forecast_takes_a_log_without_labels(cloud, start, data):
     assert device.predict(meter).at == edgetrain.predict("device", meter).at
 
 
+@pytest.mark.slow
 def test_a_detector_finds_objects_takes_corrections_and_uploads_nothing(cloud, start, data):
     files = objects.pretrained_files()
     files[keys.DETECTOR_FILE] = json.dumps(json.loads(files[keys.DETECTOR_FILE]) | {"task": "pumps"}).encode()

@@ -285,6 +285,7 @@ def check_version(federation, catalogue):
     assert b"of TensorFlow" in files[keys.ARCHIVE_FILE]
 
 
+@pytest.mark.sampled(1)
 def test_only_administrators_and_written_reports_get_results_by_client(used):
     stores = RoundStores(used.data, copy_of(used).runs, used.models, used.state_table, used.tickets)
     stores.runs.delete(
@@ -302,6 +303,7 @@ def test_only_administrators_and_written_reports_get_results_by_client(used):
     assert not [key for key in find_marks(used) if "private" in key]
 
 
+@pytest.mark.sampled(1)
 def test_no_mark_is_left_and_all_results_can_still_be_read(used):
     federation, now = copy_of(used), [0]
     assert find_marks(federation) > {
@@ -348,6 +350,7 @@ def test_the_next_call_completes_an_interrupted_one_and_no_record_is_lost(used, 
     assert changes > 8
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", [keys.MANIFEST_FILE, keys.ARCHIVE_FILE])
 def test_a_version_that_was_changed_is_named_and_not_signed(used, name):
     federation, signature = copy_of(used), file_key(keys.SIGNATURE_FILE)

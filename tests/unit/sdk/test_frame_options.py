@@ -110,6 +110,7 @@ def mark(name):
     return pytest.param(name, marks=[pytest.mark.tensorflow, pytest.mark.slow] if is_log else [])
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", [*map(mark, TAKEN)])
 def test_an_option_gives_what_it_gives_with_files(name, read, tmp_path):
     case = CASES[name]

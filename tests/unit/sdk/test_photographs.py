@@ -179,6 +179,7 @@ def test_a_job_gets_the_models_defaults_and_the_validation_images(federation):
     assert job(federation, epochs=3, mirror=False) == request
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("given", "sent"), [({}, None), ({"views": True}, "True"), ({"views": False}, "False")])
 def test_a_job_is_told_of_views_only_if_they_are_set(federation, given, sent):
     imported(federation, Photographs())

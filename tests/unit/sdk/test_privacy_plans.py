@@ -13,6 +13,7 @@ def planned(clients: int = 100, *, rounds: int = 10, clients_per_round: int = 20
     return plan_privacy(parse_input({**given, "privacy": privacy} if privacy else given), clients)
 
 
+@pytest.mark.not_quick
 def test_noise_and_epsilon_follow_from_each_other() -> None:
     from_epsilon = planned(epsilon=4.0)
     from_noise = planned(noise_multiplier=from_epsilon.noise_multiplier)

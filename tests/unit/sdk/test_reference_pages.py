@@ -49,6 +49,7 @@ def test_schema_files_are_current(name, schema):
     assert (REFERENCE / name).read_text() == expected, "run: make generate"
 
 
+@pytest.mark.slow
 def test_there_is_no_other_schema_file_and_the_page_lists_all():
     files = {path.name for path in REFERENCE.glob("*.schema.json")}
     assert files == set(schemas.schemas())

@@ -163,6 +163,7 @@ def test_more_classes_get_a_wider_network_that_follows_small_gradients(rows, cla
     assert f"optimizer_epsilon={epsilon}," in public
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("data", [None, "rows.csv"])
 def test_an_update_adds_text_that_was_left_out(data):
     generate()

@@ -77,6 +77,7 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
         np.testing.assert_allclose(answers_of(learner.export(one), x), learner.infer(one, x), atol=1e-5)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("columns", "labels", "seen_as"),
     [

@@ -226,6 +226,7 @@ def test_what_a_layer_is_made_from_is_its_key(
     assert after.dependencies not in before
 
 
+@pytest.mark.slow
 def test_a_wheel_without_its_parts_is_refused(installs: Installs, tmp_path: Path) -> None:
     del installs.files["ai_edge_litert/interpreter.py"]
     with pytest.raises(LayerBuildFailed, match=r"layer-runtime\.lock: its wheels lack ai_edge_litert/interpreter\.py"):

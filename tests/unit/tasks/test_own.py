@@ -1,5 +1,6 @@
 """Users' tasks, from a file or an installed package, and `tasks new`."""
 
+import os
 from pathlib import Path
 
 import pytest
@@ -220,6 +221,16 @@ def test_a_file_that_is_not_there(tmp_path):
 
 
 # --- installed packages
+
+
+def test_a_package_that_is_installed_while_the_program_runs_is_found(plugin, tmp_path):
+    plugin(starter="edgetrain.tasks.files.starter:OwnTask")
+    os.utime(tmp_path / "site", (0, 0))
+    assert "later" not in task_names()
+    record = tmp_path / "site" / "later-1.0.dist-info"
+    record.mkdir()
+    (record / "entry_points.txt").write_text("[edgetrain.tasks]\nlater = later:Task\n")
+    assert "later" in task_names()
 
 
 def test_an_entry_point_makes_its_task_known(plugin, file):

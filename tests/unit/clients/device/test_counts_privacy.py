@@ -279,6 +279,7 @@ def write_input(kind, folder, values):
             Image.fromarray((255 * image).astype(np.uint8)).save(folder / f"{at}.png")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("kind", ["arrays", "images", "logs", "sound"])
 def test_every_kind_of_input_is_counted_and_its_change_told(pump, tmp_path, kind):
     settings = {

@@ -15,6 +15,7 @@ from edgetrain.server.state.state_table import DynamoStateTable
 from edgetrain.storage.rows import TableRows
 from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, create_state_table
+from tests.helpers.fakes.devices import MemoryTable
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import put_program
 from tests.helpers.sites.operator import SITES, Operator, examples_of
@@ -25,7 +26,9 @@ def empty() -> Iterator[Operator]:
     """Return an operator with a program and a mask keeper, but without data or sites."""
     with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "ledger")
-        rows = TableRows(dynamodb, "ledger")
+        # The rows of sites and devices are in no transaction, and moto would take longer for them than most tests.
+        table = MemoryTable()
+        rows = TableRows(table, "ledger")
         stores = RoundStores(
             data=MemoryStore(),
             runs=Bucket(),
@@ -36,7 +39,7 @@ def empty() -> Iterator[Operator]:
             keeper=Keeper(new_key(), MemoryAnswers()),
         )
         put_program(stores)
-        made = Operator(stores=stores)
+        made = Operator(stores=stores, table=table)
         made.connect(rows)
         yield made
 

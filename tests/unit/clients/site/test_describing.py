@@ -103,6 +103,7 @@ def task_of(folder, source):
 # --- statistics
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("min_group", [1, 10])
 def test_statistics_are_those_of_all_rows(tmp_path, min_group):
     frames = [patients(rows, seed) for seed, rows in enumerate((300, 120, 200))]
@@ -295,6 +296,7 @@ def visits(name, values):
     return patients(12 * len(values)).drop(columns=["patient_id", "name"]).assign(**{name: [*values] * 12})
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize(
     ("name", "values", "why"),
     [
@@ -348,6 +350,7 @@ def test_the_number_of_one_frequent_visitor_cannot_be_found_with_edges(tmp_path)
     assert (said.columns[0].kind, tally[-3:]) == ("other", [0, 0, 0])
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize(
     ("name", "values"),
     [
@@ -435,6 +438,7 @@ def test_messages_are_bounded():
         SiteColumns(columns=[SiteColumn(name="a", kind="words", words=words)] * 70, min_group=1)
 
 
+@pytest.mark.not_quick
 def test_the_words_of_many_sites_are_cut_to_fit():
     def site(number):
         words = tuple(f"{number}{at}" for at in range(10))
@@ -466,6 +470,7 @@ def test_answers_that_cannot_be_true_are_refused(tmp_path, change, message):
 # --- the task
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("label", "learn"), [(None, None), ("ward", None), ("age", None), ("outcome", "numbers")])
 def test_without_a_limit_the_task_is_that_of_an_import(tmp_path, label, learn):
     frames = [patients(seed=seed) for seed in range(2)]
@@ -500,6 +505,7 @@ def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     np.testing.assert_array_equal(first.x, second.x)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("label", "learn", "message"),
     [

@@ -36,6 +36,7 @@ def test_another_size_quality_format_or_orientation_tag_is_a_copy() -> None:
     assert group_copies([]) == []
 
 
+@pytest.mark.slow
 def test_the_index_finds_each_copy_among_many() -> None:
     images = [np.asarray(photograph(seed, (16, 16))) for seed in range(400)]
     index = CopyIndex(map(fingerprint_pixels, images))

@@ -181,6 +181,7 @@ def test_scenes_depend_only_on_their_number():
     assert draw_scene(3, 0, 1, held_out=True) != draw_scene(4, 0, 1, held_out=True)
 
 
+@pytest.mark.slow
 def test_scenes_are_examples():
     parts = list(ImageSource(DETECTION, GeneratedScenes(40, seed=0), HoldOut()))
     assert len({part.client for part in parts}) == 10

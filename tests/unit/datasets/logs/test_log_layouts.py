@@ -57,6 +57,7 @@ def predict(settings, frame):
     return np.concatenate([batch.x for batch in encode_file(settings, file, InputOrigin("new.csv"))])
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("files", "options"),
     [
@@ -78,6 +79,7 @@ def test_several_sensors_give_the_windows_of_one_table(tmp_path, files, options)
     np.testing.assert_array_equal(part.x[:], WINDOWS)
 
 
+@pytest.mark.slow
 def test_a_file_a_stream_and_a_kept_example_of_several_sensors_agree(tmp_path):
     settings = generate(tmp_path, {"anna": IN_TURNS})[0]["input_kind"]
     assert "several_sensors" in list_program_features(spec_of(declare(settings)))
@@ -172,6 +174,7 @@ def test_two_readings_of_logs_are_refused(tmp_path, files, message):
         generate(tmp_path, files)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("factor", "expected"), [(1.1, []), (9.81, ["unit"]), (-1, ["sign"]), (-0.102, ["unit", "sign"])]
 )

@@ -59,6 +59,7 @@ def test_a_client_without_test_examples_has_no_part_in_the_metrics(tmp_path: Pat
     assert (only.metrics["accuracy"], only.client_metrics["accuracy"].clients) == (pytest.approx(0.2), 1)
 
 
+@pytest.mark.slow
 def test_a_masked_sum_has_room_for_numbers_that_are_not_known_before(tmp_path: Path) -> None:
     more = "count = lambda *_: 1_000_000\nstep = lambda *_: 7.5"
     assert simulated(tmp_path, more, rounds=1, secure_aggregation=True).weights["mean"].item() == 7.5
@@ -104,6 +105,7 @@ def test_an_owner_adds_to_the_node_config(tmp_path: Path) -> None:
     assert step_of(tmp_path, more) == 6
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("more", "message"),
     [

@@ -62,6 +62,7 @@ def trained(folder: Path, more: str, delivery: Delivery | None = None, mu: float
     return program.train(base, X, {spec.y[0].name: Y}, settings, rng, deadline=None)
 
 
+@pytest.mark.not_quick
 def test_a_private_run_leaves_them_as_they_are_and_its_result_has_them(tmp_path: Path, capsys) -> None:
     result = simulated(tuned(tmp_path), folder=tmp_path / "run", **PRIVATE)
 
@@ -75,6 +76,7 @@ def test_a_private_run_leaves_them_as_they_are_and_its_result_has_them(tmp_path:
     assert "has not changed" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_private_simulation_names_once_what_only_gets_noise_and_publishes_no_word_of_it(
     tmp_path: Path, capsys
 ) -> None:

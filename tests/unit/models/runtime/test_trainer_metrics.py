@@ -134,6 +134,7 @@ def test_ignored_labels_do_not_count(tmp_path: Path) -> None:
     assert not tally_for(program, tmp_path, [([0.9], [-100])]).any()
 
 
+@pytest.mark.slow
 def test_evaluate_adds_the_loss_and_means_and_then_classes_are_enough(tmp_path: Path) -> None:
     settings = """labels, metrics = range(3), ["dice", "size_score"]
 evaluate = lambda weights, data: {"loss": 2.0, "size_score": len(data[0][0])}

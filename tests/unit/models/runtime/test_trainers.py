@@ -62,6 +62,7 @@ def test_a_flower_client_gets_its_parameters_and_config(tmp_path: Path) -> None:
     assert (outcome.weights["0"].tolist(), outcome.loss) == ([4, 4], 2)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("options", "remedy"),
     [

@@ -42,6 +42,7 @@ def test_train_gets_the_runs_values_and_else_its_defaults(tmp_path: Path, given,
     assert [type(value) for value in found.run.client.tunable.values()] == [float, int, str, bool]
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("given", "message"),
     [

@@ -424,6 +424,7 @@ WRONG: dict[str, Callable[[Ticket], bytes]] = {
 }
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize("code", WRONG)
 def test_a_wrong_update_uses_its_ticket_and_does_not_count(cloud: Cloud, code: str) -> None:
     cloud.open(goal=1)
@@ -468,6 +469,7 @@ def test_the_golden_events_lead_from_a_task_to_an_upload(cloud: Cloud) -> None:
 MASKS = Masks(keeper="A" * 87 + "=", nonce="ab" * 16, fewest=2, weighting="examples")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("terms", "feature"),
     [

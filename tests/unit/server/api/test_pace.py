@@ -195,6 +195,7 @@ def test_too_many_earlier_devices_do_not_stop_the_others(fleet: Simulation) -> N
     assert fleet.pauses["device"] == 100 / MIN_RATE
 
 
+@pytest.mark.slow
 def test_a_small_fleet_is_not_slowed_down(fleet: Simulation) -> None:
     fleet.add("device", 40, fleet.work)
     fleet.add("detector", 300, fleet.model)

@@ -244,7 +244,6 @@ def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypa
     assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (1, "earlier", 1)
 
 
-@pytest.mark.quick
 def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_ones(central, models):
     trained(central, models["trained"])
     central.stores.state_table.change_privacy_budget(

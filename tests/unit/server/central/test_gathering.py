@@ -90,6 +90,7 @@ def test_what_was_accepted_is_trained_on(detection, tmp_path):
     assert read[added[0]["id"]].read() == bodies[0]
 
 
+@pytest.mark.slow
 def test_too_little_news_is_no_training(detection):
     accept(detection, 0)
     before = current(detection)

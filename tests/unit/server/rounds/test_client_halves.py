@@ -177,6 +177,7 @@ def test_local_layers_never_leave_their_clients_and_their_models_are_measured():
 # --- all that a round gives
 
 
+@pytest.mark.sampled(1)
 @EACH
 def test_masks_and_tiles_change_no_bit_and_the_run_is_verified(given):
     plain, masked = played(**given), played(**given, secure_aggregation=True, updates_per_tile=2)
@@ -186,11 +187,13 @@ def test_masks_and_tiles_change_no_bit_and_the_run_is_verified(given):
         assert (verdict.findings, [one.recomputed for one in verdict.rounds]) == ((), [True] * ROUNDS)
 
 
+@pytest.mark.sampled(1)
 @EACH
 def test_updates_in_8_bits_give_nearly_the_same_model(given):
     np.testing.assert_allclose(model_of(played(**given, update_format="int8")), model_of(played(**given)), atol=0.03)
 
 
+@pytest.mark.sampled(1)
 @EACH
 def test_steps_that_are_repeated_leave_the_same_bytes(given):
     made = begun(**given)

@@ -275,6 +275,7 @@ def test_a_private_run_does_not_ask(private: dict[str, Any]) -> None:
         parse_input({**given, "device_metrics": True})
 
 
+@pytest.mark.slow
 def test_the_target_ends_a_run_one_round_after_the_model_that_has_reached_it(fleet: Mixed) -> None:
     with pytest.raises(InvalidRunInput, match="nothing measures a model"):
         start(fleet, 1, device_metrics=False, target={"metric": "accuracy", "value": 0.8})
@@ -342,6 +343,7 @@ def test_the_api_takes_a_tally_of_the_largest_size(fleet: Mixed) -> None:
         assert f"has {8 * limits.TALLY_NUMBERS}" in found.left_out["a"].replace(",", "")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("sent", "why"),
     [
@@ -465,6 +467,7 @@ def put_to_sleep(fleet: Mixed) -> None:
         fleet.contributors.rounds.pace.count("toy", device, fleet.now, pause=600, every=1, sleep=600)
 
 
+@pytest.mark.slow
 def test_a_round_waits_for_sleeping_devices_and_so_does_the_evaluation_of_a_resumed_run(fleet: Mixed) -> None:
     put_to_sleep(fleet)
     start(fleet, rounds=1)

@@ -181,6 +181,7 @@ def test_each_number_of_narrow_noise_has_its_frequency(sigma):
     assert_fits(np.bincount(numbers[abs(numbers) <= reach] + reach), weights * len(numbers))
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("sigma", SIGMAS[1:])
 def test_wide_noise_has_the_shape_the_tails_and_uniform_low_bits(sigma):
     numbers = drawn(sigma, 2_000_000)

@@ -10,6 +10,7 @@ from edgetrain.models.runtime.native.engine import NativeEngine
 from tests.helpers.engines import reference
 from tests.helpers.engines.rules import RULES, InNumPy, check_steps
 from tests.helpers.engines.table import PLANNED
+from tests.helpers.slow import quick_only
 
 pytestmark = pytest.mark.tensorflow
 
@@ -29,10 +30,9 @@ def test_a_rule_gives_the_same_weights_in_both_engines(name, rule, library):
     check_steps(reference.engine(name, "native"), reference.engine(name, "litert"), reference.case(name), rule)
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("rule", ["SGD", "all but clipping", "all"])
 @pytest.mark.parametrize("clip_norm", CLIP_NORMS)
-@pytest.mark.parametrize("name", PRIVATE)
+@pytest.mark.parametrize("name", quick_only(PRIVATE, "vectors"))
 def test_dp_sgd_gives_the_same_weights_in_both_engines(name, clip_norm, rule, library):
     check_steps(
         reference.engine(name, "native"), reference.engine(name, "litert"), reference.case(name), rule, clip_norm
@@ -65,7 +65,6 @@ def test_dp_sgd_adds_more_examples_than_fit_into_32_bits(name, is_one_sided, lib
     check_steps(NativeEngine(library, spec), in_numpy, large, "SGD", CLIP_NORMS[0], sizes=(count, 65, count + 64))
 
 
-@pytest.mark.quick
 def test_the_engine_refuses_dp_sgd_for_a_model_with_statistics(library):
     engine = reference.engine("batch normalisations", "native")
     with pytest.raises(DataInvalid, match="statistics of batches"):
