@@ -27,6 +27,8 @@ os.environ["EDGETRAIN_COCO"] = "0"
 
 KINDS = ("unit", "infrastructure", "integration", "e2e", "faults", "walkthroughs", "platforms", "judges", "accuracy")
 HERE = Path(__file__).parent
+#: A tutorial may take as long as other tests' limit of ten minutes, even on an idle machine.
+MAX_WALKTHROUGH_SECONDS = 1800
 
 # They need further programs, so they run only if a command names them (make test-platforms, make test-judges).
 collect_ignore = ["platforms", "judges"]
@@ -72,6 +74,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if kind not in KINDS:
             raise pytest.UsageError(f"{item.path}: a test lives in one of tests/{{{','.join(KINDS)}}}/")
         item.add_marker(kind)
+        if kind == "walkthroughs" and item.get_closest_marker("timeout") is None:
+            item.add_marker(pytest.mark.timeout(MAX_WALKTHROUGH_SECONDS))
     mark_quick_tests(own)
     if in_an_account():
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("account") is None])

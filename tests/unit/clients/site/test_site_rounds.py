@@ -24,7 +24,6 @@ from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
 from edgetrain.server.state.fleet.site_work import changed
 from edgetrain.server.state.run_history import read_run_record
-from edgetrain.storage.rows import row_key
 from tests.helpers.fakes.programs import SPEC, ToyProgram
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import SITES, Operator, examples_of, scores
@@ -274,9 +273,7 @@ def test_a_run_resumes_after_the_work_of_its_sites_has_expired(operator: Operato
     operator.now += (limits.SITE_WORK_DAYS + 2) * 86_400
     for name, site in operator.sites.items():
         site.store.delete([one for prefix in layout.TEMPORARY for one in site.store.versions(prefix)])
-        operator.stores.tickets._client.delete_item(
-            TableName="ledger", Key=row_key(row_keys.dynamo_site_work(name), RUN)
-        )
+        del operator.table.rows[row_keys.dynamo_site_work(name)][RUN]
     operator.hand_out(execution="resumed")
     operator.let_work()
     assert operator.waiting.succeeded[-1] == "resumed"
