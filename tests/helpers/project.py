@@ -1,6 +1,7 @@
 """The files of this project."""
 
 import subprocess
+from functools import cache
 from pathlib import Path
 
 #: The packages of the product.
@@ -8,11 +9,12 @@ OURS = ("edgetrain", "lambdas", "localcloud", "stacks", "training_jobs")
 ROOT = Path(__file__).parents[2]
 
 
-def tracked_files() -> list[Path]:
+@cache
+def tracked_files() -> tuple[Path, ...]:
     """Return the files that git tracks or would track."""
     command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "-z"]
     names = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout.decode().split("\0")
-    return [Path(name) for name in sorted(set(names)) if name and (ROOT / name).is_file()]
+    return tuple(Path(name) for name in sorted(set(names)) if name and (ROOT / name).is_file())
 
 
 def find_handler(folder: str) -> Path:

@@ -50,6 +50,7 @@ def test_runs_add_up_and_nothing_is_nothing():
     assert compute_epsilon(Uses(runs=[]), 1e-5) == 0
 
 
+@pytest.mark.not_quick
 def test_the_noise_for_an_epsilon_is_the_least_that_does():
     noise = calibrate_noise(4.0, 1e-5, 0.1, 10)
     assert 3.95 < compute_epsilon(Uses(runs=[share(noise, 0.1, 10)]), 1e-5) <= 4.0
@@ -134,6 +135,7 @@ def test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros(clien
     assert (compute_sum_noise(settings, privacy) ** -2 + of_count**-2) ** -0.5 == pytest.approx(1.5, rel=0.04)
 
 
+@pytest.mark.not_quick
 def test_a_mean_with_noise_has_the_noise_of_its_multiplier(monkeypatch):
     seeds = itertools.count()
     monkeypatch.setattr(secrets, "token_bytes", lambda size: next(seeds).to_bytes(size))

@@ -217,6 +217,7 @@ def test_an_invalid_number_is_refused(bad: float, place: int) -> None:
     assert [type(refusal) for refusal in summed.refused] == [UpdateNotFinite]
 
 
+@pytest.mark.slow
 @given(good=cohorts, bad_at=st.integers(0, 9), value=st.sampled_from([np.nan, np.inf, 9.0]), place=st.integers(0, 10))
 def test_a_bad_update_leaves_no_trace(
     good: list[tuple[int, list[float]]], bad_at: int, value: float, place: int

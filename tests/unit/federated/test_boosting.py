@@ -75,6 +75,7 @@ def test_the_cache_of_another_forest_is_not_used():
     )
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     "x",
     [
@@ -158,6 +159,7 @@ def test_a_constant_label_is_returned(rows):
     assert (learner.infer(train(learner, [make_batch(EVEN[:rows], np.full(rows, 7))], 5), EVEN) == 7).all()
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize(("kind", "labels"), KINDS[1:])
 @pytest.mark.parametrize(("low", "high"), [(0, 1), (-9, 99), (-(2**63), 2**63)])

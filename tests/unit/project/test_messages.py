@@ -39,6 +39,9 @@ FOREIGN_OPTIONS = {
     *("--name", "--omit", "--editable", "--data-binary", "--run-config", "--x", "--no-x", "--person-column"),
 }
 
+# Reading all messages from the sources takes seconds.
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _no_settings(monkeypatch):
@@ -92,7 +95,6 @@ def find_unknown_options(messages: list[Message]) -> dict[str, set[str]]:
     return found
 
 
-@pytest.mark.slow
 def test_each_suggested_command_parses():
     lines = [line for message in list_messages() for line in find_commands(message)]
     assert len(lines) > 400

@@ -165,6 +165,7 @@ os.read(ended, 1)
     assert run_part(program("orphan", code)).output == "True\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["tensorflow", "keras.layers"])
 def test_logic_cannot_import_tensorflow(name):
     code = f"try:\n    import {name}\nexcept Exception:\n    pass"

@@ -16,8 +16,10 @@ from tests.helpers.releases import COMMITS
 def test_only_the_table_names_the_commits_of_releases():
     assert COMMITS.keys() == MARKS.keys()
     pattern = "|".join(commit[:7] for commit in COMMITS.values())
-    command = ["git", "grep", "-IE", "--count", f"(^|[^0-9a-f])({pattern})"]
-    assert subprocess.check_output(command, cwd=ROOT, text=True).split() == [f"docs/upgrading.md:{len(COMMITS)}"]
+    command = ["git", "grep", "-IF", *(f"-e{commit[:7]}" for commit in COMMITS.values())]
+    lines = subprocess.check_output(command, cwd=ROOT, text=True).splitlines()
+    files = [line.partition(":")[0] for line in lines if re.search(f"[^0-9a-f]({pattern})", line)]
+    assert files == ["docs/upgrading.md"] * len(COMMITS)
     assert [path for path in tracked_files() if re.search(pattern, str(path))] == []
 
 

@@ -183,6 +183,7 @@ def test_boxes_keep_the_numbers_of_the_folders_classes(start, data):
         device.add(make_image(1), [("cup", 0, 0, 5, 7)])
 
 
+@pytest.mark.sampled(3)
 @pytest.mark.parametrize(
     ("rows", "labels", "words"),
     [

@@ -72,6 +72,7 @@ from tests.helpers.fakes.devices import FakeKms
 from tests.helpers.fakes.federation import CREATED, memory_federation
 from tests.helpers.fakes.stores import Failing
 from tests.helpers.reports.trainings import FakeJobs
+from tests.helpers.slow import slow_except
 
 TASK, ERASED, TRAINING, VERSION = "marked", "bo", "central", 1
 #: Only the erased client has these: a cell, a number to predict, the edge of a box, a stripe in its images, and the class `rare`.
@@ -216,7 +217,7 @@ def run_and_evaluate(stores):
         assert write_report(stores, WriteReportRequest(execution_arn=arn, input=given)).key
 
 
-@pytest.fixture(scope="module", params=TASKS)
+@pytest.fixture(scope="module", params=slow_except(TASKS, "csv"))
 def used(request, tmp_path_factory):
     """Return a federation with all kinds of results, and a later import."""
     kind, folder, federation = request.param, tmp_path_factory.mktemp("data"), memory_federation()
@@ -285,7 +286,6 @@ def check_version(federation, catalogue):
     assert b"of TensorFlow" in files[keys.ARCHIVE_FILE]
 
 
-@pytest.mark.sampled(1)
 def test_only_administrators_and_written_reports_get_results_by_client(used):
     stores = RoundStores(used.data, copy_of(used).runs, used.models, used.state_table, used.tickets)
     stores.runs.delete(
@@ -303,7 +303,6 @@ def test_only_administrators_and_written_reports_get_results_by_client(used):
     assert not [key for key in find_marks(used) if "private" in key]
 
 
-@pytest.mark.sampled(1)
 def test_no_mark_is_left_and_all_results_can_still_be_read(used):
     federation, now = copy_of(used), [0]
     assert find_marks(federation) > {
@@ -331,6 +330,7 @@ def test_no_mark_is_left_and_all_results_can_still_be_read(used):
     assert (again.deleted_objects, again.changed_versions) == (0, ())
 
 
+@pytest.mark.not_quick
 @pytest.mark.parametrize("used", ["yolo"], indirect=True, scope="module")
 @pytest.mark.parametrize("bucket", ["runs", "models"])
 def test_the_next_call_completes_an_interrupted_one_and_no_record_is_lost(used, bucket):
@@ -350,7 +350,6 @@ def test_the_next_call_completes_an_interrupted_one_and_no_record_is_lost(used, 
     assert changes > 8
 
 
-@pytest.mark.sampled(1)
 @pytest.mark.parametrize("name", [keys.MANIFEST_FILE, keys.ARCHIVE_FILE])
 def test_a_version_that_was_changed_is_named_and_not_signed(used, name):
     federation, signature = copy_of(used), file_key(keys.SIGNATURE_FILE)

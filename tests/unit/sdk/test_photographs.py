@@ -151,6 +151,7 @@ def test_no_object_becomes_background(federation):
     assert (spec.y[0].shape, index.examples_per_label, index.notes) == ((32, 6), (62,), ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("has_validation", "validated"), [(False, 2), (True, 10)])
 def test_validation_images_are_the_sets_own_or_a_tenth_and_no_client_trains_on_them(
     federation, has_validation, validated
@@ -192,6 +193,7 @@ def test_a_job_on_data_of_the_small_network_is_as_before(federation):
     assert wanted.items() <= job(federation)["HyperParameters"].items()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("model", ["centrenet", "mobilenet-large"])
 def test_another_model_than_the_imported_one_is_refused_with_the_remedy(federation, model):
     imported(federation, Photographs())

@@ -59,6 +59,7 @@ def test_a_thousand_clients_of_ten_seconds_need_no_setting_in_a_new_account(plan
     assert found.concurrency_quota == 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seconds", "given"), [(10, {"round_timeout_seconds": 600}), (40, {})])
 def test_the_advice_for_a_late_round_works(planned: Planner, seconds: int, given: dict) -> None:
     late = planned(seconds, quota=10, **given)

@@ -21,6 +21,7 @@ def test_noise_and_epsilon_follow_from_each_other() -> None:
     assert 3.9 < from_noise.epsilon <= 4.0
 
 
+@pytest.mark.not_quick
 def test_noise_on_the_clients_is_more_noise() -> None:
     by_service, by_clients = (planned(clip_norm=0.5, epsilon=4.0, where=where) for where in ("server", "client"))
     assert by_clients.noise_multiplier > 3 * by_service.noise_multiplier

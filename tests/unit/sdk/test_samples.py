@@ -156,6 +156,7 @@ def test_a_log_at_rest_may_be_shorter_than_a_window(option, hop):
     assert "clip=False" in Path("made.py").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", [write_whistles, data_kinds.classes])
 def test_named_classes_do_not_make_a_sample_of_files_public(write):
     write(Path("files"))

@@ -204,6 +204,7 @@ def test_copies_share_a_side_also_at_clients_with_different_shares(federation):
     assert "The training data have copies" in import_clients(federation, TASK, apart).caveats[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clients", [1, 60])
 def test_equal_rows_of_a_few_categories_are_not_copies(federation, clients):
     for version, count in enumerate((600, 900), 1):
@@ -346,6 +347,7 @@ def test_with_public_values_each_client_keeps_its_own_sides(federation, first, x
     assert list_tests(imported(federation, range(600), 3, replace(APART, seed=1), x)) == list_tests(index)
 
 
+@pytest.mark.slow
 def test_with_public_values_small_clients_do_not_hold_out_whole_combinations(federation):
     index = imported(federation, range(900), 225, APART, FEW)
     counts = np.unique(stored(federation, index.client_tests), axis=0, return_counts=True)[1]

@@ -60,6 +60,7 @@ def train(spec, model=None, rounds=6):
     return drop_auxiliary_tensors(model)
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("labels", "more"), [("pq", ""), ("pqr", ""), ("p", 'kind = "regression"')])
 def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_words(labels, more):
     spec = build_spec(labels=labels, more=more)

@@ -330,6 +330,7 @@ def test_the_previous_version_gets_a_fifth_of_the_time():
     assert compared == pytest.approx(200 + 10, abs=1)
 
 
+@pytest.mark.not_quick
 def test_steps_are_the_same_row_by_row_and_a_stuck_sensor_is_told_across_versions(pump):
     class Slow(io.BytesIO):
         def read1(self, _size=-1):

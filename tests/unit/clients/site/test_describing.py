@@ -450,6 +450,7 @@ def test_the_words_of_many_sites_are_cut_to_fit():
     assert Counter(column.kind for column in description.columns) == {"words": 133, "other": 67}
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("change", "message"),
     [
@@ -479,6 +480,7 @@ def test_without_a_limit_the_task_is_that_of_an_import(tmp_path, label, learn):
     assert source == task_source(survey_tables(tables_in(pooled, label), learn))
 
 
+@pytest.mark.not_quick
 def test_trees_train_on_a_described_task(tmp_path):
     folders = sites(tmp_path, patients(), patients(seed=1))
     write_task(described(folders, 10), tmp_path / "ward.py", "outcome", None, "trees")
@@ -489,6 +491,7 @@ def test_trees_train_on_a_described_task(tmp_path):
     assert metrics_on(program, model, own.x, own.y)["loss"] < metrics_on(program, first, own.x, own.y)["loss"]
 
 
+@pytest.mark.not_quick
 @pytest.mark.tensorflow
 def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     frame = patients().rename(columns={"outcome": "died"}).assign(sample_weight=np.arange(300) / 7)

@@ -72,6 +72,7 @@ def test_only_an_added_client_joins_the_test(store):
     assert "all of them train in the task's earlier data" in " ".join(store(["pq"] * 5).notes)
 
 
+@pytest.mark.slow
 def test_a_client_for_each_class_is_not_held_out(store):
     with pytest.raises(UsageError, match=r"too few classes in common .* --test-share"):
         store("pqrst", TaskOrigin(kind="public"))

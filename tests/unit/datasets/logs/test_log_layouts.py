@@ -106,6 +106,7 @@ def test_a_slow_channel_keeps_its_latest_reading_and_is_named_if_it_stops(tmp_pa
         predict(settings, log.assign(pulse=np.nan))
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("form", ["{}", "{}.a1", "{}/Raw Data", "{}/take1/Raw Data", "anna/{}/1"])
 def test_logs_without_a_column_of_labels_keep_all_axes(tmp_path, form):
     log = BARE.assign(size=VALUES[:, 2]).set_axis(["time", "x (g)", "y (g)", "Absolute (g)"], axis=1)
@@ -114,6 +115,7 @@ def test_logs_without_a_column_of_labels_keep_all_axes(tmp_path, form):
     assert np.bincount(np.concatenate([part.y for part in source])).tolist() == [3, 5]
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("form", ["{}", "anna/{}", "{}/take1", "{}.1"])
 def test_a_folder_of_sensors_has_the_class_of_its_path(tmp_path, form):
     folders = [form.format("sit"), form.format("walk"), form.format("walk").replace("1", "2")]

@@ -76,6 +76,7 @@ def test_stopping_the_first_execution_stops_the_one_that_plays(bench: Bench) -> 
     assert (outcome.arn, outcome.status, part.status) == (first, "ABORTED", "ABORTED")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize(("tiles", "devices"), [(1, 0), (3, 0), (1, 2)])
 def test_histories_are_as_long_as_is_reckoned_with(bench: Bench, tiles: int, devices: int) -> None:
     """`edgetrain.federated.hand_over` uses these numbers to calculate the rounds in an execution."""

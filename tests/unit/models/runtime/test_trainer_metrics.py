@@ -166,6 +166,7 @@ def predict(weights, data):
     assert peak < 4e6, "all answers have 20 MB"
 
 
+@pytest.mark.sampled(4)
 @pytest.mark.parametrize(
     ("settings", "batches", "message"),
     [

@@ -109,6 +109,7 @@ def test_declared_figures_are_means_by_examples_and_others_are_named(tmp_path: P
     assert "size, during training" in (tmp_path / "run" / "report.html").read_text()
 
 
+@pytest.mark.not_quick
 def test_a_private_run_gets_no_figure(tmp_path: Path):
     found = simulate(tmp_path, noise_multiplier=1.0, privacy_clip_norm=1.0, folder=tmp_path / "run")
     assert found.run.rounds[0].train_metrics == {}

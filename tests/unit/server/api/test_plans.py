@@ -66,6 +66,7 @@ def test_the_estimate_is_that_of_the_command(console: Console) -> None:
     assert (found["privacy"], found["rounds"], found["refusal"]) == (command["privacy"], 7, None)
 
 
+@pytest.mark.sampled(2)
 @pytest.mark.parametrize(
     ("given", "words"),
     [

@@ -463,6 +463,7 @@ def test_a_repeated_problem_keeps_its_start_and_hides_no_newer_one(cloud):
     assert both.summary.index("none measured") < both.summary.index("too few trained")
 
 
+@pytest.mark.sampled(1)
 @pytest.mark.parametrize("given", [{}, DEVICES, {"sites": ["north", "south"]}])
 def test_small_losses_add_up_to_a_question_and_a_persons_promotion_answers_it(cloud, given):
     def retrain(accuracy):

@@ -332,6 +332,7 @@ def test_tallies_without_examples_give_no_metrics_and_say_why(fleet: Mixed) -> N
     assert (found.metrics, found.examples, found.why) == ({}, 0, "the tallies have no examples")
 
 
+@pytest.mark.slow
 def test_the_api_takes_a_tally_of_the_largest_size(fleet: Mixed) -> None:
     largest = pack_tally(np.zeros(limits.TALLY_NUMBERS, np.int64))  # as of a detector
     start(fleet, 1)
