@@ -8,13 +8,13 @@ edgetrain federate --task digits --rounds 8 --run-id first
 edgetrain runs show first
 (eval "$(edgetrain env)"; python look.py)
 edgetrain status --json | python -c 'import json, sys; print(json.load(sys.stdin)["pid"])' > cloud.pid
-edgetrain federate --task digits --rounds 8 --run-id survivor | grep -m 1 "^round 1/"
-kill -9 "$(cat cloud.pid)"
+edgetrain federate --task digits --rounds 1000 --run-id survivor --detach
+until edgetrain runs show survivor | grep "^ *1 "; do sleep 1; done; kill -9 "$(cat cloud.pid)"
 edgetrain up --detach --no-web
-edgetrain runs resume survivor
-for run in first survivor; do edgetrain runs show $run --json | python -c 'import json, sys; print(json.load(sys.stdin)["rounds"][-1]["next_global_sha256"])'; done
+until edgetrain runs show survivor | grep "^ *8 "; do sleep 1; done; edgetrain runs stop survivor
+for run in first survivor; do edgetrain runs show $run --json | python -c 'import json, sys; print(json.load(sys.stdin)["rounds"][7]["next_global_sha256"])'; done
 edgetrain verify survivor
-edgetrain report survivor --out report.html
+edgetrain report first --out report.html
 edgetrain federate --task digits --rounds 8 --run-id momentum --strategy fedavgm
 edgetrain report first momentum --out compared.html
 edgetrain models list

@@ -1,6 +1,7 @@
 """Execute the tutorial's own blocks, in order, in an empty folder with a separate cloud, which is killed on the way."""
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -31,11 +32,13 @@ def test_a_reader_trains_kills_verifies_and_uses_a_model(reader: Reader) -> None
     assert "updates/client-001.safetensors" in output_of("(eval")
     # The cloud was killed during the run, which continued after the restart (the output is that of the last `up`).
     assert "(1 continues)" in output_of("edgetrain up")
-    assert "run survivor: 8 rounds, model digits version 2" in output_of("edgetrain runs resume")
+    assert "run survivor is stopped" in output_of('until edgetrain runs show survivor | grep "^ *8 "')
     undisturbed, survivor = output_of("for run in").split()
     assert undisturbed == survivor
-    assert output_of("edgetrain verify").splitlines()[-2].startswith("verified: 8 rounds, head ")
-    for name, runs in {"report.html": ["survivor"], "compared.html": ["first", "momentum"]}.items():
+    verified = re.search(r"^verified: (\d+) rounds, head ", output_of("edgetrain verify"), re.MULTILINE)
+    assert verified
+    assert int(verified[1]) >= 8
+    for name, runs in {"report.html": ["first"], "compared.html": ["first", "momentum"]}.items():
         page = (reader.folder / name).read_text()
         assert all(run in page for run in runs)
     assert output_of("python classify.py").splitlines()[:2] == ["read:    0 1 2 3 4", "written: 0 1 2 3 4"]

@@ -132,6 +132,17 @@ class Player:
         finally:
             self.cloud.put_back(state)
 
+    @contextmanager
+    def throttle(self, state: str) -> Iterator[None]:
+        """Let Lambda refuse a state's function during the block. Unlike `hold`, this also works in an account."""
+        functions = self.cloud.connection.client("lambda")
+        name = self.cloud.function_name(state)
+        functions.put_function_concurrency(FunctionName=name, ReservedConcurrentExecutions=0)
+        try:
+            yield
+        finally:
+            functions.delete_function_concurrency(FunctionName=name)
+
     def held(self, number: int, folder: Path) -> AbstractContextManager[Callable[[], object]]:
         """Hold runs at the start of a round, as `hold` does."""
         return self.hold("SelectClients", f"event['round'] == {number}", folder)

@@ -1,7 +1,9 @@
 """FEMNIST from LEAF's files to a published model: import writers, and train on them with the deployed state machine."""
 
 import json
-import time
+import signal
+import subprocess
+import sys
 
 import numpy as np
 import pytest
@@ -22,6 +24,24 @@ from tests.helpers.fakes import leaf
 TASK = "femnist"
 #: LEAF's own network is of the same kind, but 56 times as large.
 MODEL = "small"
+#: The program `edgetrain`, which kills itself when it has stored ten objects of a data set.
+KILLED_AFTER_TEN_OBJECTS = """
+import itertools, os, signal
+from edgetrain.cli import main
+from edgetrain.storage.s3 import S3ObjectStore
+
+put = S3ObjectStore.put_hashed_once
+stored = itertools.count(1)
+
+def put_and_count(store, key, *arguments, **options):
+    written = put(store, key, *arguments, **options)
+    if key.startswith("datasets/") and written.created and next(stored) >= 10:
+        os.kill(os.getpid(), signal.SIGKILL)
+    return written
+
+S3ObjectStore.put_hashed_once = put_and_count
+main()
+"""
 #: Timeout in seconds, far above the duration of this import.
 PATIENCE_SECONDS = 120
 WRITERS = {f"f{number:04d}_00": 10 + number for number in range(6)}
@@ -73,15 +93,12 @@ def test_a_killed_import_continues_where_it_was(player: Player, imported: Import
     current, before = data.get(keys.dataset_pointer(TASK)), {*data.keys(f"datasets/{TASK}/"), keys.known_sides(TASK)}
     words = ("data", "import", "--task", TASK, "--model", MODEL, "--generate-writers", "40", "--seed", "5", "--json")
     shell = Shell(player.cloud.data_dir)
-    first = shell.start(*words)
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while len(left := set(data.keys(f"datasets/{TASK}/")) - before) < 10:
-        assert first.poll() is None, "it ended too soon to be killed"
-        assert time.monotonic() < deadline
-    first.kill()
-    first.communicate()
+    command = [sys.executable, "-c", KILLED_AFTER_TEN_OBJECTS, *words]
+    killed = subprocess.run(command, env=shell.environment(), cwd=shell.folder, timeout=PATIENCE_SECONDS)
+    assert killed.returncode == -signal.SIGKILL
     assert data.get(keys.dataset_pointer(TASK)) == current
     left = set(data.keys(f"datasets/{TASK}/")) - before
+    assert len(left) >= 10
     assert not [key for key in left if key.endswith(".json")], "no index"
     versions = {key: data.find(key) for key in left}
 

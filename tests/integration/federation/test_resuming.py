@@ -131,18 +131,16 @@ def test_a_part_that_fails_ends_the_run_with_its_error(player: Player, tmp_path:
     assert player.wait(_resumed(player, "part-ends").execution_arn).status == "SUCCEEDED"
 
 
-def test_stopping_a_run_stops_the_execution_that_plays_it(player: Player) -> None:
+def test_stopping_a_run_stops_the_execution_that_plays_it(player: Player, tmp_path: Path) -> None:
     player.data(clients=4, seed=1)
-    rounds = 40  # more than can complete before the stop
-    started = start_or_resume(
-        player.federation, {**GIVEN, "run_id": "stop-chain", "rounds": rounds, "rounds_per_execution": 1}
-    )
-    eventually(lambda: list(_parts(player, started)), "the run is handed over")
-    stop_run(player.federation, "stop-chain")
-    assert read_run_state(player.federation, "stop-chain").status == "ABORTED"
-    assert player.wait(list(_arns(_parts(player, started)))[-1]).status in {"ABORTED", "SUCCEEDED"}
-    eventually(lambda: all(part["status"] != "RUNNING" for part in _parts(player, started)), "no part plays on")
-    assert len(player.document("stop-chain").rounds) < rounds
+    with player.held(2, tmp_path) as wait_until_held:
+        started = start_or_resume(player.federation, {**GIVEN, "run_id": "stop-chain", "rounds_per_execution": 1})
+        wait_until_held()
+        stop_run(player.federation, "stop-chain")
+        assert read_run_state(player.federation, "stop-chain").status == "ABORTED"
+        (part,) = _arns(_parts(player, started))
+        assert player.wait(part).status == "ABORTED"
+    assert len(player.document("stop-chain").rounds) == 1
 
 
 def test_an_execution_that_lost_its_run_hands_nothing_over(player: Player) -> None:

@@ -175,10 +175,11 @@ def test_a_run_without_an_id_is_called_like_its_execution(player: Player) -> Non
 def test_a_stopped_run_goes_on_where_it_stood(player: Player) -> None:
     player.data(clients=8, seed=1)
     given = {"run_id": "stopped", "rounds": 4, "clients_per_round": COHORT, "seed": 7}
-    arn = player.start(**given)
-    while player.federation.runs.find(keys.closed_round("stopped", 1)) is None:
-        assert player.steps.describe_execution(executionArn=arn)["status"] == "RUNNING"
-    player.steps.stop_execution(executionArn=arn, error="Stopped", cause="by the test")
+    with player.throttle("PublishModel"):  # so that the run cannot end before it is stopped
+        arn = player.start(**given)
+        while player.federation.runs.find(keys.closed_round("stopped", 1)) is None:
+            assert player.steps.describe_execution(executionArn=arn)["status"] == "RUNNING"
+        player.steps.stop_execution(executionArn=arn, error="Stopped", cause="by the test")
     assert player.wait(arn).status == "ABORTED"
     first = player.federation.runs.find(keys.closed_round("stopped", 1))
     assert player.play(**given).status == "SUCCEEDED"

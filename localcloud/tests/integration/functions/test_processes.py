@@ -224,10 +224,19 @@ def test_no_more_run_at_once_than_there_are_slots(deployment: Deployment, tmp_pa
         "counts",
         "import os, pathlib, time\n\ndef handler(event, context):\n"
         "    folder = pathlib.Path(event)\n    mark = folder / context.aws_request_id\n    mark.touch()\n"
-        "    time.sleep(0.05)\n    seen = len(list(folder.iterdir()))\n    mark.unlink()\n    return seen\n",
+        # The first call waits for a second one, however long that takes to start.
+        "    met = folder.with_name('met')\n"
+        "    while True:\n"
+        "        time.sleep(0.05)\n"
+        "        seen = len(list(folder.iterdir()))\n"
+        "        if seen > 1 or met.exists():\n"
+        "            break\n"
+        "    met.touch()\n    mark.unlink()\n    return seen\n",
     )
+    marks = tmp_path / "marks"
+    marks.mkdir()
     with ThreadPoolExecutor(8) as callers:
-        seen = list(callers.map(lambda _: deployment.answer("counts", str(tmp_path)), range(8)))
+        seen = list(callers.map(lambda _: deployment.answer("counts", str(marks)), range(8)))
 
     assert max(seen) == 2
 
