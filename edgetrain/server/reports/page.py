@@ -278,7 +278,7 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
         return [*shown, *epsilon, time, cost]
     return [
         *shown,
-        ("updates accepted", f"{taken:,}", f"of {numbers.counted(len(facts.participation), 'client')}"),
+        ("updates accepted", f"{taken:,}", f"from {numbers.counted(len(facts.participation), 'client')}"),
         ("updates refused", f"{len(refused):,}", sections.reasons_in_short(refused) or "none"),
         time,
         ("sent by clients", numbers.size(bytes_out_of_clients(facts.rounds)), "updates"),

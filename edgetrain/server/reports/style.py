@@ -28,7 +28,7 @@ section{background:var(--card);border:1px solid var(--edge);border-radius:.6rem;
 .good{color:var(--good)}.bad{color:var(--bad)}.odd{color:var(--odd);background:var(--odd-fill)}
 .note{color:var(--soft);font-size:.9rem}.lead{color:var(--soft);margin-top:0}
 .alert{border-left:.3rem solid var(--bad);padding:.25rem .75rem;margin:.5rem 0 1rem}
-.figures{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.75rem,1fr));gap:.5rem;margin:0}
+.figures{display:grid;grid-template-columns:repeat(auto-fit,minmax(9.5rem,1fr));gap:.5rem;margin:0}
 .figures div{border:1px solid var(--edge);border-radius:.5rem;padding:.5rem .75rem;background:var(--card)}
 .figures dt{color:var(--soft);font-size:.85rem}.figures dd{margin:0;font-size:1.3rem;font-weight:650;line-height:1.25}
 .figures dd small{display:block;font-size:.8rem;font-weight:400;color:var(--soft)}
