@@ -20,6 +20,8 @@ DINOV2 = f"{INTEGRATION}tasks/test_dinov2.py::test_"
 LOCAL_JOB = f"{INTEGRATION}training_jobs/test_local.py::test_a_"
 STRATEGIES = f"{INTEGRATION}federation/test_optimisers.py::test_"
 KILLED_UPDATE = "tests/unit/clients/device/test_crashes.py::test_killed_at_each_step_of_an_update"
+FAULTS = "tests/faults/test_faults.py::test_nothing_is_lost"
+LOOPS = "tests/unit/tasks/compiler/differentiating/test_recurrent.py::test_loops_predict_train_and_freeze_as_keras_does"
 MATRIX = f"{INTEGRATION}matrix/test_matrix.py"
 BY_ENTRANCE = f"{VERDICTS}figures_are_the_same_by_every_entrance"
 
@@ -66,6 +68,16 @@ REPEATS = {
     f"{RANDOM_LABELS}[table-": f"{RANDOM_LABELS}[tables-",
     f"{RANDOM_LABELS}[classes-": f"{RANDOM_LABELS}[clients_classes-",
     f"{KILLED_UPDATE}[rows]": f"{KILLED_UPDATE}[good]",
+    f"{FAULTS}_of_a_training": f"{FAULTS}[",
+    f"{INTEGRATION}central/test_central_training.py::test_a_training_that_reaches": "tests/unit/training_jobs/test_time_limit.py",
+    f"{INTEGRATION}devices/test_owners_program.py": "tests/unit/sdk/test_device.py",
+    f"{INTEGRATION}cli/test_resuming.py::test_two_federate": f"{INTEGRATION}federation/test_resuming.py::test_concurrent_starts",
+    f"{INTEGRATION}federation/test_scheduled_runs.py": "tests/unit/server/operations/test_run_schedules.py",
+    f"{STRATEGIES}clients_keep_their_state": f"{STRATEGIES}a_run_that_was_stopped",
+    f"{DOCTOR}a_second_check_waits": "tests/unit/sdk/test_doctor_lease.py",
+    f"{E2E}test_predict.py::test_a_form_and_a_file_of_rows[the service]": f"{E2E}test_predict.py::test_one_table_of_files",
+    "tests/unit/federated/fleet/test_price.py::test_a_day_of_stages": "tests/unit/server/api/test_pace.py::test_the_price_covers",
+    **{f"{LOOPS}[{name}]": LOOPS for name in ("encoder and decoder", "frozen first", "pictures", "stacked cells")},
     f"{SANITIZERS}[4]": f"{SANITIZERS}[8]",
     f"{SANITIZERS}[16]": f"{SANITIZERS}[8]",
     f"{SYNTHESIS}[host]": f"{SYNTHESIS}[aws]",

@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -14,6 +13,7 @@ import pytest
 from edgetrain import __version__, keys
 from edgetrain.common import row_keys
 from edgetrain.common.reporter import SILENT
+from edgetrain.common.row_keys import DYNAMO_DOCTOR
 from edgetrain.errors import TransientError
 from edgetrain.sdk.cloud.logs import DESCRIPTION
 from edgetrain.sdk.cloud.ticks import invoke_tick
@@ -24,6 +24,8 @@ from edgetrain.sdk.models.pretrained import import_pretrained
 from edgetrain.sdk.users import accounts
 from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.server.api.routes import ROUTES, routes_by_function
+from edgetrain.storage.rows import TableRows
+from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.cloud.devices import enrolled_device
 from tests.helpers.cloud.session import Cloud, DeployedApi, deployed_cloud, folder_of, put_code, throttled_function
 
@@ -124,15 +126,14 @@ def test_an_empty_deployment_works_and_only_its_record_of_changes_grows(new):
     assert recorded == ["DownloadModel", "EnrolDevice", "InviteDevice", "RevokeDevice"]
 
 
-def test_a_second_check_waits_for_the_first_however_long_that_takes(used, monkeypatch):
-    monkeypatch.setattr(lease, "BEAT_SECONDS", 0.1)
-    monkeypatch.setattr(lease, "SILENT_SECONDS", 3)
+def test_a_second_check_waits_for_the_first_which_renews_its_lease(used):
+    rows = TableRows(used.connection.client("dynamodb"), used.federation.outputs.ledger_table)
     order = []
 
     def note(finding) -> None:
         if finding.what in ("sign-in", "detection"):
             order.append(finding.what)
-            time.sleep(lease.SILENT_SECONDS if len(order) == 1 else 0)
+            eventually(lambda: rows.get(*DYNAMO_DOCTOR, lease.Lease).beats > 0, "the check renews its lease")
 
     with leaving_nothing(used), ThreadPoolExecutor(2) as pool:
         documents = list(pool.map(lambda _: deployment(used).doctor(note), range(2)))

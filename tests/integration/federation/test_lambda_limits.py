@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -11,14 +12,15 @@ from edgetrain.cli.failures import explained
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.cloud.ticks import invoke_tick
 from localcloud.inactive_functions import TAG
-from tests.helpers.cloud.player import Player
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 from tests.helpers.cloud.session import deployed_cloud
 
 pytestmark = pytest.mark.slow
 
 QUOTA, CLIENTS = 10, 14
 ALL_AT_ONCE = {"rounds": 1, "clients_per_round": CLIENTS, "max_concurrency": CLIENTS}
-#: Functions train, and then keep their share of the quota until the time `{until}`.
+#: Functions train, and then keep their share of the quota until the round's deadline.
 LINGERING = """
 import time
 
@@ -27,7 +29,7 @@ train = real_handler.handler
 def before(event):
     def linger(event, context):
         reply = train(event, context)
-        time.sleep(max(0, {until} - time.time()))
+        time.sleep(max(0, event['deadline'] - time.time()))
         return reply
 
     real_handler.handler = linger
@@ -65,10 +67,20 @@ def test_a_throttled_tick_is_left_to_its_rule(player: Player) -> None:
     assert str(explained(raw.value)).startswith("all concurrent Lambda executions of the account are in use")
 
 
-def test_throttled_clients_train_when_there_is_room(player: Player) -> None:
-    """Five seconds are more than the task's own retries last, so the batches' loop is used."""
-    with player.faulty("TrainClient", LINGERING.format(until="event['deadline'] - 55")):
-        ended = player.play(run_id="patient", round_timeout_seconds=60, **ALL_AT_ONCE)
+def has_waiting_batch(player: Player, arn: str) -> bool:
+    """Return whether a batch of an execution has used up its retries, and has entered its loop."""
+    for map_run in player.steps.list_map_runs(executionArn=arn)["mapRuns"]:
+        for batch in player.steps.list_executions(mapRunArn=map_run["mapRunArn"])["executions"]:
+            if "WaitForCapacity" in str(player.steps.get_execution_history(executionArn=batch["executionArn"])):
+                return True
+    return False
+
+
+def test_throttled_clients_train_when_there_is_room(player: Player, tmp_path: Path) -> None:
+    with player.hold("TrainClient", "True", tmp_path):
+        arn = player.start(run_id="patient", **ALL_AT_ONCE)
+        eventually(lambda: has_waiting_batch(player, arn), "a batch waits for capacity", PATIENCE_SECONDS, pause=1)
+    ended = player.wait(arn)
     (round_,) = player.document("patient").rounds
     assert (ended.status, len(round_.updates), round_.refused) == ("SUCCEEDED", CLIENTS, ())
     events = player.steps.get_execution_history(executionArn=ended.arn, maxResults=1_000)["events"]
@@ -78,8 +90,8 @@ def test_throttled_clients_train_when_there_is_room(player: Player) -> None:
 
 
 def test_clients_that_are_throttled_until_the_deadline_are_named(player: Player) -> None:
-    with player.faulty("TrainClient", LINGERING.format(until="event['deadline']")):
-        ended = player.play(run_id="throttled", round_timeout_seconds=10, min_clients=1, **ALL_AT_ONCE)
+    with player.faulty("TrainClient", LINGERING):
+        ended = player.play(run_id="throttled", round_timeout_seconds=30, min_clients=1, **ALL_AT_ONCE)
     assert ended.status == "SUCCEEDED"
     (round_,) = player.document("throttled").rounds
     throttled = [refusal for refusal in round_.refused if refusal.error == "ClientThrottled"]
