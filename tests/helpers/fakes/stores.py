@@ -4,7 +4,6 @@ import hashlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, fields, replace
-from functools import lru_cache
 from typing import Any
 
 from edgetrain.common.pieces import Body
@@ -276,7 +275,12 @@ def _stored(key: str, version: int, body: bytes) -> StoredObject:
     return StoredObject(key, str(version), _compute_sha256(bytes(body)), len(body))
 
 
-@lru_cache(maxsize=64)
+#: Python's hash of a body -> its SHA-256. Keeping the bodies themselves would spoil the tests of memory.
+_CHECKSUMS: dict[int, str] = {}
+
+
 def _compute_sha256(body: bytes) -> str:
     """Return a checksum, which every read of an object asks for again."""
-    return hashlib.sha256(body).hexdigest()
+    if hash(body) not in _CHECKSUMS:
+        _CHECKSUMS[hash(body)] = hashlib.sha256(body).hexdigest()
+    return _CHECKSUMS[hash(body)]
