@@ -13,6 +13,7 @@ from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.server.api.rounds.contributions import Rounds
 from edgetrain.server.state.fleet.tickets import Opened, TicketStore
+from edgetrain.storage.failures import is_contended
 from edgetrain.storage.rows import TableRows
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.api import contributing
@@ -22,6 +23,7 @@ from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 CLIENTS = [f"c{number:02d}" for number in range(50)]
 #: Its thread seals the round while the others send their receipts.
 SEALER = CLIENTS[25]
+RETRIES = 3
 
 
 @pytest.fixture
@@ -82,12 +84,23 @@ def open_round(tickets: TicketStore, run: str, goal: int) -> OpenRound:
     return api.open(goal=goal, seats=len(CLIENTS), run_id=run, task=run, deadline=4e9)  # its row must not expire
 
 
+def retry_conflicts(write: Callable[..., Any], *arguments: Any) -> Any:
+    """Repeat a write whose own attempts have all met a conflict, as devices and the state machine do. A busy machine needs that."""
+    for _ in range(RETRIES):
+        try:
+            return write(*arguments)
+        except TransientError as error:
+            if not is_contended(error.__cause__):
+                raise
+    return write(*arguments)
+
+
 def contribute(tickets: TicketStore, opened: OpenRound, client: str) -> bool:
     """Take a seat and a ticket, and send a receipt. Return whether it counts."""
-    if not tickets.take_seat(Opened(opened, 0, 0, closed=False)):
+    if not retry_conflicts(tickets.take_seat, Opened(opened, 0, 0, closed=False)):
         return False
     row = tickets.change_ticket(opened.run_id, 1, client, lambda _: TicketRow(client=client, kind="device", given_at=0))
-    return tickets.count(opened, client, row, receipt_of(opened.run_id, client))
+    return retry_conflicts(tickets.count, opened, client, row, receipt_of(opened.run_id, client))
 
 
 def counted(tickets: TicketStore, run: str) -> list[str]:
@@ -112,7 +125,7 @@ def test_a_device_that_races_with_the_seal_is_read_or_late(cloud: Cloud, run: st
     def work(client: str) -> Any:
         if client == SEALER:
             eventually(lambda: counted(tickets, run), "an update counts")
-            return tickets.close(run, run, 1), counted(tickets, run)
+            return retry_conflicts(tickets.close, run, run, 1), counted(tickets, run)
         return contribute(tickets, opened, client)
 
     told = at_once(work)
