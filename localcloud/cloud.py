@@ -21,6 +21,7 @@ from localcloud.cognito.keys import public_keys
 from localcloud.cognito.pools import count_people
 from localcloud.data_kinds import data_kinds
 from localcloud.durable import Restored, Store
+from localcloud.durable.bodies import OBJECTS
 from localcloud.dynamodb import DynamoDbApi
 from localcloud.ecr import EcrApi, Images
 from localcloud.errors import StoreUnreadable
@@ -66,8 +67,7 @@ SCRATCH: Final = "scratch"
 FUNCTIONS: Final = "functions"
 #: Folder for build contexts of container images, by tag. A restored stack needs the images that it was deployed with.
 IMAGES: Final = "images"
-#: Folder for object bodies and the journal of executions. All other durable data is in the store (`localcloud.durable`).
-OBJECTS: Final = "objects"
+#: The journal of executions. All other durable data is in the store and its objects (`localcloud.durable`).
 EXECUTIONS: Final = "executions.sqlite"
 INCARNATIONS: Final = "incarnations.json"
 STATUS_CHANGE: Final = "Step Functions Execution Status Change"

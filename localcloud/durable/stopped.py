@@ -1,4 +1,4 @@
-"""Read stacks and items from the data directory of a stopped cloud. Nothing is converted or changed, and moto is not loaded."""
+"""Read and check the data directory of a stopped cloud. Nothing is converted or changed, and moto is not loaded."""
 
 import json
 import sqlite3
@@ -6,12 +6,14 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from localcloud.durable.bodies import OBJECTS, check_body, locate_body, refuse_lost_store
 from localcloud.durable.store import FILE, check_version
 from localcloud.errors import StoreUnreadable
 
-#: The kinds of rows for CloudFormation's stacks and DynamoDB's items.
+#: The kinds of rows for CloudFormation's stacks, DynamoDB's items and S3's objects.
 STACK: Final = "stack"
 ITEM: Final = "item"
+OBJECT: Final = "object"
 
 
 class SavedStack(NamedTuple):
@@ -37,10 +39,21 @@ def find_saved_item(folder: Path, table: str, *key: str) -> dict[str, Any] | Non
     return rows[0] if rows else None
 
 
+def check_saved_objects(folder: Path) -> None:
+    """Raise `StoreUnreadable` if the store or the body of an object is lost, so that the cloud would not start."""
+    query = "select json_object('bucket', owner, 'key', name, 'versions', json(text)) from rows where kind = ?"
+    for row in _read_rows(folder, query, OBJECT):
+        for version in row["versions"]:
+            if "sha256" in version:  # a delete marker has no body
+                body = locate_body(folder / OBJECTS, version["sha256"])
+                check_body(body, version["contentsize"], row["bucket"], row["key"])
+
+
 def _read_rows(folder: Path, query: str, *values: str) -> list[dict[str, Any]]:
     path = folder.absolute() / FILE
     try:
         if not path.exists():
+            refuse_lost_store(path)
             return []
         # A killed cloud has its last rows in the log. Without a log, `immutable` keeps SQLite from creating one.
         access = "mode=ro" if path.with_name(f"{FILE}-wal").exists() else "immutable=1"

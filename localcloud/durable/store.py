@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from localcloud.durable.bodies import refuse_lost_store
 from localcloud.durable.files import Files
 from localcloud.errors import StoreUnreadable
 
@@ -42,8 +43,10 @@ class Row(NamedTuple):
 
 
 def check_version(database: sqlite3.Connection, path: Path) -> int:
-    """Return the version of the store at `path`, which is 0 for a new one. Raise `StoreUnreadable` for a later version."""
+    """Return the version of the store at `path`, which is 0 for a new one. Raise `StoreUnreadable` for a lost or later one."""
     version: int = database.execute("pragma user_version").fetchone()[0]
+    if version == 0:
+        refuse_lost_store(path)
     if version > VERSION:
         raise StoreUnreadable(
             f"{path} has version {version} of the embedded cloud's store, expected {VERSION}",
@@ -62,7 +65,7 @@ class Store:
         """Open the store in a folder, or create it.
 
         Raises:
-            StoreUnreadable: the file is not a store, or another version of this program wrote it.
+            StoreUnreadable: the file is lost or not a store, or another version of this program wrote it.
         """
         self.files = files or Files()
         self._path = folder / FILE
@@ -76,6 +79,8 @@ class Store:
         self._made = self._settled = 0
 
     def _open(self) -> sqlite3.Connection:
+        if not self._path.exists():
+            refuse_lost_store(self._path)
         database = sqlite3.connect(self._path, check_same_thread=False, isolation_level=None)
         try:
             version = check_version(database, self._path)

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from localcloud.durable import Files
+from localcloud.durable.bodies import locate_body
 from localcloud.wsgi import CHUNK
 
 INCOMING: Final = "incoming"
@@ -192,4 +193,4 @@ class BlobStore:
             self._owners = +self._owners
 
     def path_of(self, sha256: str) -> Path:
-        return self._folder / sha256[:2] / sha256
+        return locate_body(self._folder, sha256)

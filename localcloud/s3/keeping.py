@@ -6,6 +6,8 @@ from datetime import datetime
 from typing import Any, Final
 
 from localcloud.durable import KeptRequests, Row, Store
+from localcloud.durable.bodies import check_body
+from localcloud.durable.stopped import OBJECT
 from localcloud.errors import StoreUnreadable
 from localcloud.moto_internals import (
     ETAG_FIELD,
@@ -23,7 +25,6 @@ from localcloud.s3.addressing import Address
 from localcloud.s3.blobs import Blob, BlobStore, DiskBuffer
 from localcloud.wsgi import Environ, Reply, Request
 
-OBJECT: Final = "object"
 BUCKET: Final = "bucket"
 #: Attributes of moto's record that are saved unchanged.
 PLAIN: Final = (
@@ -101,7 +102,7 @@ class ObjectKeeper:
         if "sha256" not in row:
             return _marker(key, row)
         blob = Blob(self._blobs.path_of(row["sha256"]), row["sha256"], row["contentsize"], bytes.fromhex(row["md5"]))
-        _check_body(blob, bucket.name, key)
+        check_body(blob.path, blob.size, bucket.name, key)
         version = objects.StoredObject(
             key,
             self._blobs.hold(blob),
@@ -121,19 +122,6 @@ class ObjectKeeper:
         if row["tags"]:
             objects.set_tags(version, row["tags"])
         return version
-
-
-def _check_body(blob: Blob, bucket: str, key: str) -> None:
-    try:
-        size = blob.path.stat().st_size
-    except FileNotFoundError:
-        size = -1
-    if size != blob.size:
-        problem = "is not there" if size < 0 else f"has {size} bytes"
-        raise StoreUnreadable(
-            f"the body of s3://{bucket}/{key}, {blob.path}, {problem}, expected {blob.size} bytes: put the file back as it "
-            "was, or choose another --data-dir"
-        )
 
 
 def _version_row(version: Any) -> dict[str, Any]:

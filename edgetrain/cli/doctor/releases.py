@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING
 
 from edgetrain.errors import EdgetrainError
 from edgetrain.sdk.cloud.outputs import read_outputs
-from edgetrain.sdk.doctor.findings import Finding, warn
+from edgetrain.sdk.doctor.findings import Finding, fail, warn
 from edgetrain.sdk.doctor.release import TOPIC, judge_release
 from edgetrain.sdk.documents import DeployedRelease
 from edgetrain.sdk.releases.reading import read_release, read_stopped_release
+from localcloud.durable.stopped import check_saved_objects
+from localcloud.errors import StoreUnreadable
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.connection import Connection
@@ -21,8 +23,13 @@ def check_cloud(connection: "Connection") -> Iterator[Finding]:
 
 
 def check_data_dir(data_dir: Path) -> Iterator[Finding]:
-    """Check the release in the data directory of a stopped cloud."""
-    return _check(lambda: read_stopped_release(data_dir))
+    """Check that the data directory of a stopped cloud is complete, and then its release."""
+    try:
+        check_saved_objects(data_dir)
+    except StoreUnreadable as error:
+        yield fail("stored data", error.fact, error.remedy)
+        return
+    yield from _check(lambda: read_stopped_release(data_dir))
 
 
 def _check(read: Callable[[], DeployedRelease | None]) -> Iterator[Finding]:

@@ -8,6 +8,9 @@ from edgetrain.sdk.releases.evidence import is_newer
 from edgetrain.sdk.releases.steps import PAGE
 
 TOPIC: Final = "release"
+HOW_TO_UPGRADE: Final = (
+    "upgrade it: on AWS by deploying again, and otherwise with `edgetrain up` after copying the data directory"
+)
 
 
 def judge_release(release: DeployedRelease) -> Finding:
@@ -25,7 +28,7 @@ def judge_release(release: DeployedRelease) -> Finding:
         do = f"install {release.oldest} or later: earlier commands refuse fields that they do not know"
     else:
         found += f", older than the installed {release.installed}"
-        do = f"upgrade the deployment; {describe_steps(release)}"
+        do = f"{HOW_TO_UPGRADE}; {describe_steps(release)}"
     return Finding("warn", TOPIC, found, do, release)
 
 

@@ -1,5 +1,6 @@
 """Compare the numbers of releases, and read the steps between them from the manual's page, which a wheel includes."""
 
+import posixpath
 import re
 from typing import Final
 
@@ -10,7 +11,7 @@ from edgetrain.sdk.documents import UpgradeStep
 PAGE: Final = bundled_file("docs/upgrading.md")
 SECTION: Final = re.compile(r"^## From (\d+\.\d+)\n(.*?)(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 STEP: Final = re.compile(r"^- \*([^*]+)\*: (.+)", re.MULTILINE)
-LINK: Final = re.compile(r"\[([^\]]+)\]\([^)]+\)")
+LINK: Final = re.compile(r"\[([^\]]+)\]\(([^)]+)\)")
 
 
 def parse_release(release: str) -> tuple[int, ...]:
@@ -29,6 +30,13 @@ def list_steps(release: str) -> tuple[UpgradeStep, ...]:
         if parse_release(heading) < parse_release(release)[:2]:
             continue
         for topic, markdown in STEP.findall(section):
-            text = LINK.sub(r"\1", markdown).replace("**", "")
+            text = LINK.sub(_spell_link, markdown).replace("**", "")
             steps.append(UpgradeStep(release=heading, topic=topic, text=text))
     return tuple(steps)
+
+
+def _spell_link(link: re.Match[str]) -> str:
+    """Return a link's words, followed by its page's path in the repository."""
+    words, target = link.groups()
+    page = posixpath.normpath(f"docs/{target}")
+    return f"{words} ({page})"

@@ -125,6 +125,7 @@ def test_a_stopped_data_directory_in_text_and_json(edgetrain_, tmp_path, monkeyp
     assert steps[-1]["release"] == "0.3"
     assert all(step["text"] in printed for step in steps)
     assert "](" not in printed
+    assert "`ExecStart` (docs/tutorials/raspberry_pi.md)" in printed
     assert [path.name for path in folder.iterdir()] == ["store.sqlite"]
 
 
@@ -142,5 +143,19 @@ def test_without_evidence_it_does_not_guess(tmp_path):
     assert only_storage.found.startswith("unknown, because")
     (tmp_path / "store.sqlite").write_text("not a database")
     (damaged,) = releases.check_data_dir(tmp_path)
-    assert (damaged.level, damaged.found) == ("warn", "unknown")
+    assert (damaged.level, damaged.what) == ("fail", "stored data")
     assert "backup" in damaged.do
+
+
+@pytest.mark.parametrize(("lost", "words"), [("store.sqlite", "missing or empty"), ("objects/ab/abcd", "s3://runs/k")])
+def test_a_lost_file_is_a_failure(tmp_path, lost, words):
+    store = Store(tmp_path)
+    store.put(Row("object", "runs", "k", json.dumps([{"sha256": "abcd", "contentsize": 4}, {"version": "deleted"}])))
+    store.close()
+    (tmp_path / "objects/ab").mkdir(parents=True)
+    (tmp_path / "objects/ab/abcd").write_text("body")
+    assert list(releases.check_data_dir(tmp_path)) == []
+    (tmp_path / lost).unlink()
+    (finding,) = releases.check_data_dir(tmp_path)
+    assert finding.level == "fail"
+    assert words in finding.found

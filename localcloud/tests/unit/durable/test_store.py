@@ -103,3 +103,16 @@ def test_another_versions_store_is_refused_and_not_touched(tmp_path):
     with pytest.raises(StoreUnreadable, match=r"version 7 .* expected 3"):
         Store(tmp_path)
     assert (tmp_path / "store.sqlite").read_bytes() == before
+
+
+@pytest.mark.parametrize("is_empty", [False, True])
+def test_no_new_store_replaces_a_lost_one(tmp_path, is_empty):
+    """A new store refers to no body, so the start would delete them all."""
+    (tmp_path / "objects/ab").mkdir(parents=True)
+    (tmp_path / "objects/ab/abcd").write_text("body")
+    if is_empty:
+        (tmp_path / "store.sqlite").touch()
+    for _ in range(2):
+        with pytest.raises(StoreUnreadable, match="is missing or empty"):
+            Store(tmp_path)
+    assert (tmp_path / "store.sqlite").exists() == is_empty
