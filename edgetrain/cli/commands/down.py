@@ -14,7 +14,7 @@ def down(*, data_dir: Path | None, as_json: bool) -> None:
     folder = locate_data_dir(data_dir)
     stopped = process.stop(folder)
     if stopped is None:
-        console.note(f"{no_cloud(folder)}.")
+        console.note(f"{no_cloud(folder, should_start=False)}.")
     else:
         console.note(
             f"The embedded cloud at {stopped.endpoint} (process {stopped.pid}) is stopped. Its data remain in {folder}."

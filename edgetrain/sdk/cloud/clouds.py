@@ -111,14 +111,16 @@ def connect_to_embedded(data_dir: Path) -> "Connection":
     return Connection.embedded(running.endpoint, running.region)
 
 
-def no_cloud(data_dir: Path) -> str:
+def no_cloud(data_dir: Path, *, should_start: bool = True) -> str:
     """Return a message that no cloud uses a data directory, with the options for clouds that use others."""
     from edgetrain.deployment import process
 
     others = [f"`--data-dir {shlex.quote(str(running.data_dir))}`" for running in process.running_clouds()]
-    if not others:
-        return f"no embedded cloud runs on {data_dir}: start one with `edgetrain up --detach`"
-    return (
-        f"no embedded cloud runs on {data_dir}: a cloud runs with {' and one with '.join(others)}; or start another with "
-        "`edgetrain up --detach --port 0`"
-    )
+    message = f"no embedded cloud runs on {data_dir}"
+    if others:
+        message += f": a cloud runs with {' and one with '.join(others)}"
+    if not should_start:
+        return message
+    if others:
+        return f"{message}; or start another with `edgetrain up --detach --port 0`"
+    return f"{message}: start one with `edgetrain up --detach`"

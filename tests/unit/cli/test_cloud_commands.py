@@ -55,6 +55,7 @@ def test_a_cloud_with_another_data_directory_is_named(edgetrain_, process, tmp_p
             f"no embedded cloud runs on {tmp_path}/cloud: a cloud runs with `--data-dir '{tmp_path}/my cloud'`"
             in result
         )
+        assert ("edgetrain up" in result) == (command != ("down",))
 
 
 # --- up and down
