@@ -114,6 +114,7 @@ def test_every_file_has_at_most_two_bytes_for_a_weight_and_computes_the_same(tmp
         np.testing.assert_allclose(found, wanted, atol=1e-4)
 
 
+@pytest.mark.timeout(1800)
 def test_its_accuracy_on_real_waste():
     folder = Path(os.environ.get("EDGETRAIN_DATASETS", "/nowhere"), "trash")
     if not folder.is_dir():

@@ -110,6 +110,7 @@ def trash():
     return folder
 
 
+@pytest.mark.timeout(1800)
 def test_its_accuracy_on_real_waste(trash):
     assert (
         edgetrain.simulate("waste", data=trash, clients=5, progress=False, baselines=False).history["accuracy"][-1]
@@ -117,6 +118,7 @@ def test_its_accuracy_on_real_waste(trash):
     )
 
 
+@pytest.mark.timeout(1800)
 def test_a_sixth_class_ends_within_two_points_of_six_from_the_start(trash, tmp_path):
     """The class `glass` comes later, so four others change their numbers."""
     stores = folder_stores(tmp_path / "cloud", MemoryStateTable())
