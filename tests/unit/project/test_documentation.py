@@ -243,3 +243,8 @@ def test_each_difference_from_aws_has_a_state_and_names_tests_that_exist() -> No
     answered = r"\*\*(Enforced|Tested)\*\*.*`(test_|make )|\*\*Harmless\*\*: |\*\*Open\*\*"
     assert rows
     assert [row for row in rows if not re.search(answered, row)] == []
+
+
+def test_no_row_of_a_table_has_lost_an_end() -> None:
+    lines = [line.strip() for path in PAGES for line in FENCE.sub("", (ROOT / path).read_text()).splitlines()]
+    assert [line for line in lines if line.startswith("|") != line.endswith("|")] == []
