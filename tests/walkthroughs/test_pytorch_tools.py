@@ -70,6 +70,7 @@ def test_mlflow_shows_a_simulation_and_a_deployed_run(python: Path, tmp_path: Pa
         assert curve == {str(one.round): one.accuracy for one in run.rounds}
 
 
+@pytest.mark.timeout(3600)
 def test_a_week_from_two_sites_to_a_device(python: Path, tmp_path: Path):
     trash = Path(os.environ.get("EDGETRAIN_DATASETS", "")) / "trash"
     if not trash.is_dir():

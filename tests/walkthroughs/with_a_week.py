@@ -26,7 +26,7 @@ mlflow.set_experiment("trash")
 results = {}
 for dropout in (0.0, 0.3, 0.8):
     with mlflow.start_run() as tracked:
-        run = operator.federate("resnet.py", sites=["north", "south"], rounds=3, set={"dropout": dropout})
+        run = operator.federate("resnet.py", sites=["north", "south"], rounds=2, epochs=3, set={"dropout": dropout})
         result = while_serving(sites, partial(run.wait, on_round=partial(log_round, tracked.info.run_id)))
         mlflow.log_params({**result.run.client.tunable, "version": result.run.model.version})
         results[str(result.run.model.version)] = result
