@@ -21,7 +21,9 @@ from localcloud.cognito.keys import public_keys
 from localcloud.cognito.pools import count_people
 from localcloud.data_kinds import data_kinds
 from localcloud.durable import Restored, Store
-from localcloud.durable.bodies import OBJECTS
+from localcloud.durable.bodies import OBJECTS, RESTORE_ALL
+from localcloud.durable.starts import record_start
+from localcloud.durable.store import EXECUTIONS
 from localcloud.dynamodb import DynamoDbApi
 from localcloud.ecr import EcrApi, Images
 from localcloud.errors import StoreUnreadable
@@ -67,8 +69,6 @@ SCRATCH: Final = "scratch"
 FUNCTIONS: Final = "functions"
 #: Folder for build contexts of container images, by tag. A restored stack needs the images that it was deployed with.
 IMAGES: Final = "images"
-#: The journal of executions. All other durable data is in the store and its objects (`localcloud.durable`).
-EXECUTIONS: Final = "executions.sqlite"
 INCARNATIONS: Final = "incarnations.json"
 STATUS_CHANGE: Final = "Step Functions Execution Status Change"
 #: Services that a deployment uses, in order of use: name in boto3 -> name in signatures.
@@ -110,6 +110,8 @@ class EmbeddedCloud:
             StoreUnreadable: the data directory cannot be read.
         """
         store = self._store = Store(data_dir)
+        record_start(store, data_dir)
+        self._had_journal = (data_dir / EXECUTIONS).exists()
         scratch = data_dir / SCRATCH
         shutil.rmtree(scratch, ignore_errors=True)
         scratch.mkdir(parents=True)
@@ -227,6 +229,8 @@ class EmbeddedCloud:
         """Deploy the saved stacks again and resume executions. Return everything that was restored. Functions may be called."""
         self._sagemaker.resume()
         stacks, failures = self._formation.restore()
+        if stacks and not self._had_journal:
+            failures = [*failures, f"the executions, because {EXECUTIONS} was missing"]
         self._api_control.restore()
         executions, running = self._engine.ask(lambda queries: queries.known_and_running())
         self._jobs.resume()
@@ -280,5 +284,5 @@ def _open_engine(journal: Path, integrations: CloudIntegrations, changed: Callab
     except (JournalUnreadable, sqlite3.DatabaseError) as error:
         raise StoreUnreadable(
             f"the journal of executions {journal} cannot be read ({error})",
-            "restore the file from a backup, or choose another --data-dir",
+            RESTORE_ALL,
         ) from error

@@ -7,6 +7,8 @@ from localcloud.errors import StoreUnreadable
 
 #: The folder of the bodies, beside the store.
 OBJECTS: Final = "objects"
+#: The remedy for a lost or damaged file. The files of a data directory fit only those of the same time.
+RESTORE_ALL: Final = "restore the whole data directory from a backup, or choose another --data-dir"
 
 
 def locate_body(folder: Path, sha256: str) -> Path:
@@ -34,5 +36,5 @@ def refuse_lost_store(path: Path) -> None:
     if any(objects.glob("??/*")):
         raise StoreUnreadable(
             f"{path} is missing or empty, but {objects} has data that belong to it",
-            "restore the file from a backup, or choose another --data-dir",
+            RESTORE_ALL,
         )

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 class Restored:
     """Numbers of restored things. Of the executions, `running` are resumed.
 
-    `failures` has a message for each missing or incomplete stack.
+    `failures` has a message for each missing or incomplete stack, and for a missing journal.
     """
 
     stacks: int = 0

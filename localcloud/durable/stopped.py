@@ -2,12 +2,14 @@
 
 import json
 import sqlite3
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from localcloud.durable.bodies import OBJECTS, check_body, locate_body, refuse_lost_store
-from localcloud.durable.store import FILE, check_version
+from localcloud.durable.bodies import OBJECTS, RESTORE_ALL, check_body, locate_body, refuse_lost_store
+from localcloud.durable.starts import START, check_last_start
+from localcloud.durable.store import EXECUTIONS, FILE, check_version
 from localcloud.errors import StoreUnreadable
 
 #: The kinds of rows for CloudFormation's stacks, DynamoDB's items and S3's objects.
@@ -39,8 +41,13 @@ def find_saved_item(folder: Path, table: str, *key: str) -> dict[str, Any] | Non
     return rows[0] if rows else None
 
 
-def check_saved_objects(folder: Path) -> None:
-    """Raise `StoreUnreadable` if the store or the body of an object is lost, so that the cloud would not start."""
+def check_saved_data(folder: Path) -> None:
+    """Raise `StoreUnreadable` if a file is lost, damaged or from another time, so that the cloud would not start."""
+    for path in (folder / FILE, folder / EXECUTIONS):
+        if path.exists():
+            _check_database(path)
+    starts = _read_rows(folder, "select text from rows where kind = ?", START)
+    check_last_start(folder, [start for row in starts for start in row["ids"]])
     query = "select json_object('bucket', owner, 'key', name, 'versions', json(text)) from rows where kind = ?"
     for row in _read_rows(folder, query, OBJECT):
         for version in row["versions"]:
@@ -49,19 +56,33 @@ def check_saved_objects(folder: Path) -> None:
                 check_body(body, version["contentsize"], row["bucket"], row["key"])
 
 
+def _check_database(path: Path) -> None:
+    with _open_read_only(path) as database:
+        (result,) = database.execute("pragma quick_check(1)").fetchone()
+    if result != "ok":
+        raise StoreUnreadable(f"{path} is damaged ({' '.join(result.split())})", RESTORE_ALL)
+
+
 def _read_rows(folder: Path, query: str, *values: str) -> list[dict[str, Any]]:
-    path = folder.absolute() / FILE
-    try:
-        if not path.exists():
-            refuse_lost_store(path)
+    path = folder / FILE
+    if not path.exists():
+        refuse_lost_store(path)
+        return []
+    with _open_read_only(path) as database:
+        if check_version(database, path) == 0:
             return []
-        # A killed cloud has its last rows in the log. Without a log, `immutable` keeps SQLite from creating one.
-        access = "mode=ro" if path.with_name(f"{FILE}-wal").exists() else "immutable=1"
-        with closing(sqlite3.connect(f"{path.as_uri()}?{access}", uri=True)) as database:
-            if check_version(database, path) == 0:
-                return []
-            return [json.loads(text) for (text,) in database.execute(query, values)]
-    except (sqlite3.DatabaseError, OSError, ValueError) as error:
-        raise StoreUnreadable(
-            f"{path} cannot be read ({error})", "check its permissions, or restore it from a backup"
-        ) from error
+        return [json.loads(text) for (text,) in database.execute(query, values)]
+
+
+@contextmanager
+def _open_read_only(path: Path) -> Iterator[sqlite3.Connection]:
+    """Open a database for the block, whose errors of reading become `StoreUnreadable`."""
+    # A killed cloud has its last rows in the log. Without a log, `immutable` keeps SQLite from creating one.
+    access = "mode=ro" if path.with_name(f"{path.name}-wal").exists() else "immutable=1"
+    try:
+        with closing(sqlite3.connect(f"{path.absolute().as_uri()}?{access}", uri=True)) as database:
+            yield database
+    except sqlite3.OperationalError as error:
+        raise StoreUnreadable(f"{path} cannot be read ({error})", f"check its permissions, or {RESTORE_ALL}") from error
+    except (sqlite3.DatabaseError, ValueError) as error:
+        raise StoreUnreadable(f"{path} is damaged ({error})", RESTORE_ALL) from error

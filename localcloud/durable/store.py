@@ -7,11 +7,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from localcloud.durable.bodies import refuse_lost_store
+from localcloud.durable.bodies import RESTORE_ALL, refuse_lost_store
 from localcloud.durable.files import Files
 from localcloud.errors import StoreUnreadable
 
 FILE: Final = "store.sqlite"
+#: The journal of executions, beside the store.
+EXECUTIONS: Final = "executions.sqlite"
 #: Version of the table and its content. A store of a later version is left untouched. Version 1 had other rows for keys and user
 #: pools (`localcloud/first_format.py`), and version 2 stored each of moto's back ends in one row.
 VERSION: Final = 3
@@ -93,7 +95,7 @@ class Store:
             database.close()
             raise StoreUnreadable(
                 f"{self._path} is not a store of the embedded cloud ({error})",
-                "restore the file from a backup, or choose another --data-dir",
+                RESTORE_ALL,
             ) from error
         except BaseException:
             database.close()
@@ -178,6 +180,4 @@ class Store:
             for row in self._database.execute(query, (kind,)):
                 yield Row(*row)
         except sqlite3.DatabaseError as error:
-            raise StoreUnreadable(
-                f"{self._path} is damaged ({error})", "restore the file from a backup, or choose another --data-dir"
-            ) from error
+            raise StoreUnreadable(f"{self._path} is damaged ({error})", RESTORE_ALL) from error

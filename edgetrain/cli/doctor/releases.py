@@ -10,7 +10,7 @@ from edgetrain.sdk.doctor.findings import Finding, fail, warn
 from edgetrain.sdk.doctor.release import TOPIC, judge_release
 from edgetrain.sdk.documents import DeployedRelease
 from edgetrain.sdk.releases.reading import read_release, read_stopped_release
-from localcloud.durable.stopped import check_saved_objects
+from localcloud.durable.stopped import check_saved_data
 from localcloud.errors import StoreUnreadable
 
 if TYPE_CHECKING:
@@ -25,9 +25,12 @@ def check_cloud(connection: "Connection") -> Iterator[Finding]:
 def check_data_dir(data_dir: Path) -> Iterator[Finding]:
     """Check that the data directory of a stopped cloud is complete, and then its release."""
     try:
-        check_saved_objects(data_dir)
+        check_saved_data(data_dir)
     except StoreUnreadable as error:
         yield fail("stored data", error.fact, error.remedy)
+        return
+    except OSError as error:
+        yield fail("stored data", f"{error.filename} cannot be read ({error.strerror})", "check its permissions")
         return
     yield from _check(lambda: read_stopped_release(data_dir))
 

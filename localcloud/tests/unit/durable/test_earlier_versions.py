@@ -7,6 +7,7 @@ import json
 import sqlite3
 import tarfile
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,7 @@ from localcloud.cognito.keys import public_keys
 from localcloud.cognito.pools import find_client
 from localcloud.durable import StoreFailed
 from localcloud.durable.stopped import find_saved_item, read_saved_stacks
+from localcloud.errors import StoreUnreadable
 from localcloud.loopback import Loopback
 from localcloud.moto_keeping import WRITTEN_BY
 from localcloud.tests.helpers.durable import Data, RecordingFiles, forget
@@ -102,6 +104,26 @@ def test_a_stopped_cloud_is_read_and_not_converted(name: str, tmp_path: Path) ->
     assert find_saved_item(folder, "t", "p") == {"pk": {"S": "p"}, "n": {"N": "1"}}
     assert find_saved_item(folder, "t", "other") is None
     assert (folder / "store.sqlite").read_bytes() == before
+
+
+def test_an_earlier_store_that_is_put_back_alone_is_refused(tmp_path: Path) -> None:
+    folder = stored("release-0.1", tmp_path)
+    before = {file: file.read_bytes() for file in folder.glob("store.sqlite*")}
+    check(folder)
+    for file in folder.glob("store.sqlite*"):
+        file.unlink()
+    for file, content in before.items():
+        file.write_bytes(content)
+    with pytest.raises(StoreUnreadable, match="is older than"):
+        check(folder)
+
+
+def test_a_missing_journal_is_named(tmp_path: Path) -> None:
+    for file in stored("moto-5.2.5", tmp_path).glob("executions.sqlite*"):
+        file.unlink()
+    with closing(EmbeddedCloud(tmp_path, "http://127.0.0.1:4566", "http://127.0.0.1:4567")) as cloud:
+        restored = cloud.restore_stacks(cloud.restore_data())
+    assert restored.failures == ("the executions, because executions.sqlite was missing",)
 
 
 def test_what_an_earlier_moto_wrote_opens_whole(tmp_path: Path) -> None:
