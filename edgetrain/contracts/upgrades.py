@@ -8,3 +8,4 @@ class Upgrade(Contract):
 
     before: str
     after: str
+    is_finished: bool = False

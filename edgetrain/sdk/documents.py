@@ -341,6 +341,7 @@ class DeployedRelease(Document):
     upgraded_from: str | None = Field(
         default=None, description="What `oldest` was before `edgetrain up` or `edgetrain deploy` upgraded it."
     )
+    is_upgrade_unfinished: bool = Field(default=False, description="Whether that command has not reached its end.")
     steps: tuple[UpgradeStep, ...] = Field(
         default=(), description="The steps of the upgrade to the installed release, before and after it."
     )

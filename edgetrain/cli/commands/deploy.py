@@ -73,7 +73,7 @@ def deploy(
     from edgetrain.cli.deploying.plan import make_plan, parse_settings
     from edgetrain.cli.deploying.steps import Steps
     from edgetrain.sdk.cloud.outputs import read_stacks
-    from edgetrain.sdk.releases.upgrades import plan_upgrade
+    from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
     from edgetrain.sdk.users.accounts import check_name
 
     folder = _find_application()
@@ -108,6 +108,7 @@ def deploy(
                     upgrade.record()
                 steps.deploy()
                 steps.set_up(setup_options)
+                finish_upgrade(connection)
                 steps.check_result()
         except KeyboardInterrupt as error:
             raise Interrupted(

@@ -161,7 +161,7 @@ def _cdk(folder: Path) -> Finding:
     try:
         installed = json.loads((folder / "node_modules" / "aws-cdk" / "package.json").read_text())["version"]
     except OSError:
-        return warn("cdk", "the CDK's command line is not installed", do)
+        return warn("cdk", "the CDK's command line is not installed", f"`edgetrain deploy` installs it; or {do}")
     return (
         ok("cdk", installed)
         if installed == pinned

@@ -52,7 +52,7 @@ def deploy_embedded(
     from edgetrain.deployment import embedded
     from edgetrain.sdk.cloud.connection import Connection
     from edgetrain.sdk.fleet.upgrading import upgrade_versions
-    from edgetrain.sdk.releases.upgrades import plan_upgrade
+    from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
 
     connection = Connection.embedded(endpoint)
     if (upgrade := plan_upgrade(connection)) is not None:
@@ -62,6 +62,8 @@ def deploy_embedded(
     assembly = embedded.assembly(application / ASSEMBLIES, progress, application, context=context)
     stacks = embedded.deploy(endpoint, assembly, progress, only)
     upgrade_versions(connection, progress)
+    if only is None:
+        finish_upgrade(connection)
     return stacks
 
 

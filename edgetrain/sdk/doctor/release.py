@@ -16,6 +16,10 @@ HOW_TO_UPGRADE: Final = (
 def judge_release(release: DeployedRelease) -> Finding:
     """Warn unless the deployment has the installed release. After an upgrade, name its steps without a warning."""
     found = describe_release(release)
+    if release.oldest == release.installed and release.is_upgrade_unfinished:
+        found += f", but the upgrade from {release.upgraded_from} has not finished"
+        do = f"if it was interrupted, repeat `edgetrain up` or `edgetrain deploy`; {describe_steps(release)}"
+        return Finding("warn", TOPIC, found, do, release)
     if release.oldest == release.installed:
         found += ", as installed"
         if release.upgraded_from is not None:

@@ -22,7 +22,10 @@ def upgrade_versions(connection: Connection, say: Callable[[str], None]) -> None
     for task, version in list_versions_with_references(models):
         try:
             if remove_extremes(models, task, version, lambda: connect_publisher(connection)[0]):
-                say(f"Version {version} of task {task} no longer shows its smallest and largest test values.")
+                say(
+                    f"Version {version} of task {task} no longer shows its smallest and largest test values, "
+                    "because they belong to single examples."
+                )
         except (DataInvalid, NotDeployed) as error:
             say(f"Version {version} of task {task} may still show its smallest and largest test values: {error}")
     if "PublisherKeyId" in flat:

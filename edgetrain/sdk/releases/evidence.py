@@ -21,8 +21,10 @@ MARKS: Final = {
 def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease:
     """Describe a deployment that has recorded its release. An `upgrade` to another release has failed or is out of date."""
     upgraded_from = None
+    is_unfinished = False
     if upgrade is not None and upgrade.after == release:
         upgraded_from = upgrade.before
+        is_unfinished = not upgrade.is_finished
     first = upgraded_from if release == __version__ else release
     return DeployedRelease(
         installed=__version__,
@@ -30,6 +32,7 @@ def identify_by_record(release: str, upgrade: Upgrade | None) -> DeployedRelease
         newest=release,
         is_recorded=True,
         upgraded_from=upgraded_from,
+        is_upgrade_unfinished=is_unfinished,
         steps=() if first is None else list_steps(first),
     )
 

@@ -1,4 +1,4 @@
-"""Before a deployment is updated: refuse a downgrade, and record the release whose templates are about to be replaced."""
+"""Refuse a downgrade, record the release whose templates are about to be replaced, and record the end of the upgrade."""
 
 from dataclasses import dataclass
 
@@ -46,3 +46,14 @@ def plan_upgrade(connection: Connection) -> PlannedUpgrade | None:
         Upgrade(before=release.oldest, after=__version__),
         f"from {describe_release(release)} to {__version__}; {describe_steps(release)}",
     )
+
+
+def finish_upgrade(connection: Connection) -> None:
+    """Record that all stacks and versions have been upgraded, if an upgrade to the installed release had begun."""
+    outputs = read_outputs(connection)
+    if outputs.get(RELEASE_OUTPUT) != __version__:
+        return
+    rows = TableRows(connection.client("dynamodb"), outputs["LedgerTable"])
+    upgrade = rows.get(*DYNAMO_UPGRADE, Upgrade)
+    if upgrade is not None and not upgrade.is_finished:
+        rows.put(*DYNAMO_UPGRADE, upgrade.model_copy(update={"is_finished": True}))

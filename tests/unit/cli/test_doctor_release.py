@@ -1,6 +1,9 @@
 """The doctor names the release of a deployment, before and after an upgrade."""
 
 import json
+import os
+import sqlite3
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -13,7 +16,7 @@ from edgetrain.contracts.upgrades import Upgrade
 from edgetrain.errors import UsageError
 from edgetrain.sdk.releases.evidence import MARKS, identify_by_templates
 from edgetrain.sdk.releases.reading import REQUIRED_STACKS
-from edgetrain.sdk.releases.upgrades import plan_upgrade
+from edgetrain.sdk.releases.upgrades import finish_upgrade, plan_upgrade
 from edgetrain.storage.rows import row_item
 from localcloud.durable import Row, Store
 from tests.helpers.releases import read_released_file
@@ -87,6 +90,9 @@ def test_the_steps_outlast_the_upgrade_and_the_warning_does_not():
     assert (before.level, before.release.oldest) == ("warn", "0.3")
     account.outputs["Release"] = __version__
     assert plan_upgrade(account) is None
+    (halfway,) = releases.check_cloud(account)
+    assert (halfway.level, halfway.found) == ("warn", f"{__version__}, but the upgrade from 0.3 has not finished")
+    finish_upgrade(account)
     (after,) = releases.check_cloud(account)
     assert (after.level, after.release.upgraded_from) == ("ok", "0.3")
     assert after.release.steps == before.release.steps
@@ -106,9 +112,10 @@ def test_a_newer_deployment_gets_a_warning_and_is_not_downgraded():
 def test_up_records_an_upgrade_before_it_deploys(edgetrain_, deployment, monkeypatch):
     upgrade = SimpleNamespace(description="from 0.3", record=lambda: deployment.events.append("record"))
     monkeypatch.setattr("edgetrain.sdk.releases.upgrades.plan_upgrade", lambda _: upgrade)
+    monkeypatch.setattr("edgetrain.sdk.releases.upgrades.finish_upgrade", lambda _: deployment.events.append("finish"))
     assert "Upgrading from 0.3." in edgetrain_("up", "--detach", "--no-web").stderr
     steps = [event.split()[0] for event in deployment.events]
-    assert steps.index("record") < steps.index("deploy")
+    assert steps.index("record") < steps.index("deploy") < steps.index("finish")
 
 
 def test_a_stopped_data_directory_in_text_and_json(edgetrain_, tmp_path, monkeypatch):
@@ -131,7 +138,8 @@ def test_a_stopped_data_directory_in_text_and_json(edgetrain_, tmp_path, monkeyp
 
 @pytest.mark.parametrize(("after", "upgraded_from"), [(__version__, "0.5"), ("99.0.0", None)])
 def test_only_an_upgrade_that_has_arrived_counts(tmp_path, after, upgraded_from):
-    store_stack(tmp_path, OUTPUTS | {"Release": __version__}, upgrade=Upgrade(before="0.5", after=after))
+    upgrade = Upgrade(before="0.5", after=after, is_finished=True)
+    store_stack(tmp_path, OUTPUTS | {"Release": __version__}, upgrade=upgrade)
     (finding,) = releases.check_data_dir(tmp_path)
     assert (finding.level, finding.release.upgraded_from) == ("ok", upgraded_from)
 
@@ -159,3 +167,18 @@ def test_a_lost_file_is_a_failure(tmp_path, lost, words):
     (finding,) = releases.check_data_dir(tmp_path)
     assert finding.level == "fail"
     assert words in finding.found
+
+
+@pytest.mark.parametrize("name", ["store.sqlite", "executions.sqlite"])
+def test_damage_in_any_page_of_a_database_is_a_failure(tmp_path, name):
+    store_stack(tmp_path, OUTPUTS, TEMPLATE_OF_0_3)
+    with closing(sqlite3.connect(tmp_path / name)) as database:
+        database.executescript("create table other (text); insert into other values (zeroblob(50000));")
+    assert [finding.level for finding in releases.check_data_dir(tmp_path)] == ["warn"]
+    with (tmp_path / name).open("r+b") as file:
+        file.seek(-20_480, os.SEEK_END)
+        file.write(b"\xff" * 4096)
+    (finding,) = releases.check_data_dir(tmp_path)
+    assert finding.level == "fail"
+    assert f"{name} is damaged" in finding.found
+    assert finding.do.startswith("restore the whole data directory")
