@@ -132,7 +132,7 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
         result += f", and {naive.describe(judged)}"
     return Verdict(
         is_poor=is_poor,
-        summary=f"{result}.{_describe_weakest(found)}",
+        summary=f"{result}.{_describe_weakest(found)}{_describe_false_alarms(found)}",
         advice=_advise(found, judged, remedy, naive) if faults else None,
         warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
     )
@@ -159,6 +159,21 @@ def _describe_weakest(found: AnswerResults) -> str:
     if counts is None or counts.right == counts.examples:
         return ""
     return f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}.'
+
+
+def _describe_false_alarms(found: AnswerResults) -> str:
+    """Return a sentence about the rare class with the lowest precision, after a space, if most such answers are wrong."""
+    commonest = max((counts.examples for counts in found.classes.values()), default=0)
+    precisions = {}
+    for name, counts in found.classes.items():
+        if 0 < counts.examples < RARE * commonest and counts.answers > max(2 * counts.right, counts.examples):
+            precisions[name] = counts.right / counts.answers
+    if not precisions:
+        return ""
+    name = min(precisions, key=precisions.__getitem__)
+    counts = found.classes[name]
+    alarms = counted(counts.answers - counts.right, "false alarm")
+    return f' Of the rare class "{name}", it finds {counts.right:,} of {counts.examples:,}, with {alarms}.'
 
 
 def _explain_missing_counts(found: AnswerResults) -> str:

@@ -196,3 +196,22 @@ def test_a_difference_counts_if_it_is_neither_chance_nor_small(examples, wins, l
     pairs = [(tally(own), tally(run)) for own, run in zip(*wrong, strict=True)]
     assert compare_tallies(spec, pairs).outcome == outcome
     assert count_gains(spec, [pairs]) == {"gaining": losses > wins, "losing": wins > losses}
+
+
+@pytest.mark.parametrize(("rare", "outcome"), [(10, "unclear"), (100, "worse")])
+def test_a_difference_below_the_worth_of_one_rare_example_is_unclear(rare, outcome):
+    """Both models find all rare examples, and the baseline has false alarms on 6 % of the others."""
+    x, y = TensorSpec(name="x", shape=(1,)), TensorSpec(name="y", shape=())
+    about = {"task": "t", "title": "", "model": "", "program_batch": 1, "loss": "softmax_cross_entropy"}
+    about |= {"labels": ("a", "b"), "metrics": ("balanced_accuracy",), "client": ClientSettings()}
+    spec = TaskSpec(**about, x=x, y=(y,), weights=())
+    truth = np.repeat([0, 1], [100, rare // 10])
+
+    def tally(answers):
+        piece = evaluation.Tested(truth, np.eye(2, dtype="f4")[answers], None, 0.0)
+        return tally_answers(spec, [piece], len(truth))[: tally_size(spec)]
+
+    with_alarms = np.concatenate([np.ones(6, int), truth[6:]])
+    row = compare_tallies(spec, [(tally(with_alarms), tally(truth))] * 10)
+    assert row.metrics["balanced_accuracy"] == pytest.approx(0.97)
+    assert (row.outcome, row.margin) == (outcome, pytest.approx(0.5 / rare))

@@ -11,7 +11,7 @@ from edgetrain.common.jackknife import compute_margin
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.models.runtime.metrics.tallies import Tally, examples_of, metrics_of
+from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, metrics_of
 
 #: The tallies of a baseline's model and of the run's, on one group of examples.
 Pair = tuple[Tally, Tally]
@@ -41,11 +41,20 @@ def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     if not math.isfinite(margin):
         is_same_model = np.array_equal(tallies[:, 0], tallies[:, 1]) and spec.learner is not None
         return row.model_copy(update={"outcome": "similar"}) if is_same_model else row
+    if name == "balanced_accuracy":
+        # If both models find the same few rare examples, leaving out groups shows no spread for them.
+        margin = max(margin, _weigh_rarest_example(spec, tallies[:, 0].sum(0)))
     if abs(lead) > max(margin, small):
         outcome = "better" if lead > 0 else "worse"
     else:
         outcome = "similar" if abs(lead) + margin <= 2 * small else "unclear"
     return row.model_copy(update={"margin": margin, "outcome": outcome})
+
+
+def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:
+    """Return by how much one test example of the rarest class changes the balanced accuracy."""
+    sizes = [counts.examples for counts in assess_tally(spec, tally).classes.values() if counts.examples]
+    return 1 / (len(sizes) * min(sizes)) if sizes else 0.0
 
 
 def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) -> Baseline:

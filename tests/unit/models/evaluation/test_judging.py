@@ -42,6 +42,14 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
     assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()
 
 
+@pytest.mark.parametrize(("false_alarms", "is_named"), [(0, False), (40, False), (41, True), (600, True)])
+def test_false_alarms_are_counted_once_they_outnumber_the_rare_examples_found(false_alarms, is_named):
+    summary = verdict_of(*assess(40, false_alarms), is_federated=True).summary
+    sentence = f'Of the rare class "fault", it finds 40 of 48, with {false_alarms} false alarms.'
+    assert summary.endswith(sentence) == is_named
+    assert ("false alarm" in summary) == is_named
+
+
 @pytest.mark.parametrize(("found_faults", "has_doubt"), [(46, False), (4, True)])
 def test_a_lead_that_chance_explains_is_named(found_faults, has_doubt):
     verdict = verdict_of(*assess(found_faults, 1), is_federated=True)
