@@ -11,8 +11,10 @@ edgetrain status --json | python -c 'import json, sys; print(json.load(sys.stdin
 edgetrain federate --task digits --rounds 1000 --run-id survivor --detach
 until edgetrain runs show survivor | grep "^ *1 "; do sleep 1; done; kill -9 "$(cat cloud.pid)"
 edgetrain up --detach --no-web
-until edgetrain runs show survivor | grep "^ *8 "; do sleep 1; done; edgetrain runs stop survivor
-for run in first survivor; do edgetrain runs show $run --json | python -c 'import json, sys; print(json.load(sys.stdin)["rounds"][7]["next_global_sha256"])'; done
+edgetrain runs show survivor --json | python -c 'import json, sys; print(len(json.load(sys.stdin)["rounds"]) + 2)' > rounds
+until edgetrain runs show survivor | grep "^ *$(cat rounds) "; do sleep 1; done; edgetrain runs stop survivor
+edgetrain federate --task digits --rounds "$(cat rounds)" --run-id calm
+for run in calm survivor; do edgetrain runs show $run --json | python -c "import json, sys; print(json.load(sys.stdin)['rounds'][$(cat rounds) - 1]['next_global_sha256'])"; done
 edgetrain verify survivor
 edgetrain report first --out report.html
 edgetrain federate --task digits --rounds 8 --run-id momentum --strategy fedavgm

@@ -32,12 +32,12 @@ def test_a_reader_trains_kills_verifies_and_uses_a_model(reader: Reader) -> None
     assert "updates/client-001.safetensors" in output_of("(eval")
     # The cloud was killed during the run, which continued after the restart (the output is that of the last `up`).
     assert "(1 continues)" in output_of("edgetrain up")
-    assert "run survivor is stopped" in output_of('until edgetrain runs show survivor | grep "^ *8 "')
+    assert "run survivor is stopped" in output_of('until edgetrain runs show survivor | grep "^ *$(cat')
     undisturbed, survivor = output_of("for run in").split()
     assert undisturbed == survivor
     verified = re.search(r"^verified: (\d+) rounds, head ", output_of("edgetrain verify"), re.MULTILINE)
     assert verified
-    assert int(verified[1]) >= 8
+    assert int(verified[1]) >= int((reader.folder / "rounds").read_text()) >= 3
     for name, runs in {"report.html": ["first"], "compared.html": ["first", "momentum"]}.items():
         page = (reader.folder / name).read_text()
         assert all(run in page for run in runs)
