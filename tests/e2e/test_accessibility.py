@@ -58,6 +58,7 @@ def test_everything_by_keyboard(site, visit, image_files):
     expect(tab.get_by_role("button", name="Sign in", exact=True)).to_be_visible()
 
 
+@pytest.mark.usefixtures("player")  # without its task, the page stops learning at once
 def test_drawing_and_learning_by_keyboard(learner, see):
     """Draw a line, label it, save it, and take part in a round, without a mouse."""
     tab = see(person=learner).page
@@ -76,6 +77,7 @@ def test_drawing_and_learning_by_keyboard(learner, see):
     expect(tab.get_by_role("img", name="Your 1")).to_be_visible()
     tab_to(tab, tab.get_by_role("button", name="Learn with others"))
     keys.press("Enter")
+    expect(tab.locator("#learning")).to_contain_text("Waiting for the next round")
     expect(tab.get_by_role("button", name="Stop learning")).to_be_focused()
 
 
