@@ -101,7 +101,7 @@ class Sides:
             keys = keys[~np.isin(keys, recurring)]
         copies = np.count_nonzero(keys[1:] == keys[:-1])
         if copies:
-            return [f"Copies of other examples, which a random test set keeps on one side: {copies:,}"]
+            return [f"Copies of other examples, each kept with its original in training or test: {copies:,}"]
         return []
 
     def _estimate_total(self, hold_out: ImportHoldOut, count: int) -> int:

@@ -56,7 +56,7 @@ def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
     assert result.run.notes == (
         "Rows are ordered by seen, and the latest are tested",
         "Skipped the column patient_id: all.csv",
-        f"Copies of other examples, which a random test set keeps on one side: {copies}",
+        f"Copies of other examples, each kept with its original in training or test: {copies}",
     )
 
 

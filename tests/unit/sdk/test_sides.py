@@ -199,7 +199,7 @@ def test_copies_share_a_side_also_at_clients_with_different_shares(federation):
     clients = {"large": (X, Y), "small": (X[:200], 1 - Y[:200])}
     index = import_clients(federation, TASK, ArraySource(TASK, clients, USUAL))
     assert not set.intersection(*sides(federation, index))
-    assert index.notes == ("Copies of other examples, which a random test set keeps on one side: 200",)
+    assert index.notes == ("Copies of other examples, each kept with its original in training or test: 200",)
     apart = ArraySource(TASK, clients, ImportHoldOut(0.1, 0, 100, is_apart=True))
     assert "The training data have copies" in import_clients(federation, TASK, apart).caveats[0]
 
@@ -305,7 +305,7 @@ def import_photographs(federation, folder, kind, sizes, clients):
 def test_a_photograph_has_one_side_in_every_size(federation, tmp_path, kind):
     index, before = import_photographs(federation, tmp_path, kind, (128, 192), 3)
     assert sorted(number for side in before for number in side) == [*range(40)]
-    assert "Copies of other examples, which a random test set keeps on one side: 40" in index.notes
+    assert "Copies of other examples, each kept with its original in training or test: 40" in index.notes
     train(federation, index)
     later, after = import_photographs(federation, tmp_path, kind, (160,), 2)
     assert (after, later.list_caveats(1)) == (before, ())
