@@ -113,7 +113,7 @@ PARTS := $(BIN)/python -m tests.parts $(if $(JOBS),--jobs=$(JOBS))
 .PHONY: $(IN_PARTS) queue
 test: queue ## run the quick tests: logic, privacy and access, and one deployment from training to a device
 test-all: queue ## run all tests of the application, also the slow ones and those in a browser (Chromium)
-test-changed: queue ## run what CI adds to `make test`: slow tests only for what has changed (SINCE=commit)
+test-changed: queue ## run what CI adds to `make test`: slow tests only for what has changed (SINCE=commit, BUDGET=seconds)
 test-walkthroughs: queue ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
 test-localcloud: queue ## run the tests of the embedded cloud (localcloud/)
 test-judges: queue ## let other programs judge our requests to DynamoDB and IAM's decisions, and run the serving context (installs them)
@@ -123,7 +123,7 @@ part-%: queue
 
 queue: $(if $(filter-out test-localcloud localcloud-%,$(QUEUED)),$(INSTALLED),$(PACKAGES))
 	$(if $(filter test-platforms platform-clients,$(QUEUED)),.ci/install arm64 browsers)
-	$(PARTS) $(if $(SINCE),--since='$(SINCE)') $(QUEUED)
+	$(PARTS) $(if $(SINCE),--since='$(SINCE)') $(if $(BUDGET),--budget='$(BUDGET)') $(QUEUED)
 
 .PHONY: platform-arm64 platform-browsers
 platform-arm64 platform-browsers: platform-%: $(INSTALLED)

@@ -1,4 +1,4 @@
-"""Long tests whose subject another test also covers. `make test-changed` leaves them out after a change to many parts.
+"""Long tests whose subject another test also covers. `make test-changed` leaves them out if it has a `BUDGET`, as in CI.
 
 No test of privacy or access belongs here.
 """

@@ -52,8 +52,24 @@ EVERYTHING = (
     *(f"edgetrain/{name}.py" for name in ("__init__", "cdk", "errors", "ids", "keys", "limits", "moved", "tables")),
 )
 LOGIC_SHARDS = 2
-#: After a change to more parts of the application, CI has no time for `REPEATS`.
-MAX_PARTS_WITH_REPEATS = 5
+#: A part with paths -> the processor seconds that a change to them adds, without `REPEATS`, on a Xeon at 2 GHz.
+SLOW_SECONDS = {
+    "e2e": 450,
+    "integration": 370,
+    "engines": 110,
+    "sanitizers": 120,
+    "cli": 240,
+    "sites": 510,
+    "tasks": 130,
+    "faults": 90,
+    "judges": 280,
+    "accuracy": 180,
+    "api": 280,
+    "infrastructure": 90,
+    "localcloud-integration": 170,
+    "localcloud-unit": 140,
+    "walkthrough-opacus": 80,
+}
 
 QUICK = (
     Part("cloud", ("tests/integration/",), marks=("quick",), without_marks=()),
@@ -224,28 +240,46 @@ TARGETS = {
 }
 
 
-def choose_parts(names: Sequence[str], changed: Collection[str] | None = None) -> list[Part]:
-    """Return the parts of these targets and parts, each once. `changed` are the files that count for `test-changed`; None is all."""
+def choose_parts(names: Sequence[str], changed: Collection[str] | None = None, budget: int | None = None) -> list[Part]:
+    """Return the parts of these targets and parts, each once. `changed` are the files that count for `test-changed`; None is all.
+
+    With a `budget` of processor seconds, `test-changed` has only the slow tests that fit into it, and no `REPEATS`.
+    """
     named = {part for name in names if name != CHANGED for part in TARGETS.get(name) or [PARTS[name]]}
     others = TARGETS[CHANGED] if CHANGED in names else ()
-    whole = named | {part for part in others if is_touched(part, changed)}
+    left_out = [] if budget is None else find_over_budget(changed, budget)
+    whole = named | {part for part in others if is_touched(part, changed) and part not in left_out}
     sampled = {part for part in others if part.has_sample}
     chosen = [part if part in whole else part.sample() for part in PARTS.values() if part in whole | sampled]
-    if not is_wide(changed):
+    if budget is None:
         return chosen
     shortened = [part if part in named else part.drop_repeats() for part in chosen]
     return [part for part in shortened if not part.deselected or part.files()]
 
 
-def is_wide(changed: Collection[str] | None) -> bool:
-    """Return whether a change touches so many parts that `test-changed` leaves out the tests in `REPEATS`."""
-    return sum(is_touched(part, changed) for part in APPLICATION if part.paths) > MAX_PARTS_WITH_REPEATS
+def find_over_budget(changed: Collection[str] | None, budget: int) -> list[Part]:
+    """Return the touched parts whose slow tests do not fit into a budget of processor seconds.
+
+    The judges come first, because they test access. The others follow by their number of changed files.
+    """
+    touched = [PARTS[name] for name in SLOW_SECONDS if is_touched(PARTS[name], changed)]
+    touched.sort(key=lambda part: (part != JUDGES, -count_changed_files(part, changed or ())))
+    left_out = []
+    for part in touched:
+        if SLOW_SECONDS[part.name] <= budget:
+            budget -= SLOW_SECONDS[part.name]
+        else:
+            left_out.append(part)
+    return left_out
 
 
 def is_touched(part: Part, changed: Collection[str] | None) -> bool:
     """Return whether a change needs the part's slow tests."""
-    if changed is None or not part.paths:
-        return True
-    own = (file for file in changed if file.startswith(part.tests) and not file.startswith(part.without))
+    return changed is None or not part.paths or count_changed_files(part, changed) > 0
+
+
+def count_changed_files(part: Part, changed: Collection[str]) -> int:
+    """Return how many of the changed files are the part's tests, or sources that it depends on."""
+    own = {file for file in changed if file.startswith(part.tests) and not file.startswith(part.without)}
     shared = EVERYTHING if part.uses_application else LIBRARIES
-    return any(own) or any(file.startswith((*part.paths, *shared)) for file in changed)
+    return len(own | {file for file in changed if file.startswith((*part.paths, *shared))})

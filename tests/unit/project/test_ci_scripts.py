@@ -61,4 +61,4 @@ def test_an_unknown_option_runs_nothing(tmp_path):
 
 def test_a_failed_stage_fails_the_run_after_the_others(tmp_path):
     done = Machine(tmp_path, failing="test").run("run")
-    assert (done.code, done.calls[-2:]) == (1, ["make test", "make test-changed"])
+    assert (done.code, done.calls[-2:]) == (1, ["make test", "make test-changed BUDGET=800"])

@@ -9,7 +9,7 @@ import pytest
 from tests.helpers.project import ROOT
 from tests.parts.part import is_of_privacy_or_access
 from tests.parts.repeats import REPEATS
-from tests.parts.table import PARTS, choose_parts
+from tests.parts.table import PARTS, SLOW_SECONDS, choose_parts
 
 pytestmark = [pytest.mark.tensorflow, pytest.mark.slow]
 
@@ -52,7 +52,7 @@ def test_every_test_is_in_exactly_one_part(collected):
 
 
 def test_ci_runs_the_tests_of_privacy_and_access_after_every_change(collected):
-    files = {part: set(part.files()) for part in choose_parts(["test", "test-changed"], changed=[])}
+    files = {part: set(part.files()) for part in choose_parts(["test", "test-changed"], changed=[], budget=0)}
     left = {
         name
         for file, name, marks in collected
@@ -69,7 +69,11 @@ def test_make_test_has_some_cases_of_each_sampled_test_but_not_all(collected):
 
 
 def test_ci_runs_another_test_in_place_of_each_repeat(collected):
-    files = {file for part in choose_parts(["test", "test-changed"]) for file in part.files()}
+    files = {
+        file
+        for part in choose_parts(["test", "test-changed"], budget=sum(SLOW_SECONDS.values()))
+        for file in part.files()
+    }
     tests = {f"{file}::{name}": file for file, name, _ in collected}
     kept = [test for test, file in tests.items() if file in files and not test.startswith(tuple(REPEATS))]
     for repeat, other in REPEATS.items():

@@ -46,7 +46,7 @@ def test_by_default_ci_runs_the_checks_then_make_test_and_then_the_others(tmp_pa
     assert Machine(tmp_path).run("run").calls[1:] == [
         "make --jobs=3 --keep-going --output-sync=target lint lint-ci docs demo demo-see",
         "make test",
-        "make test-changed",
+        "make test-changed BUDGET=800",
     ]
 
 

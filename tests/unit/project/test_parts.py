@@ -8,6 +8,7 @@ import pytest
 
 from tests.helpers.project import ROOT, tracked_files
 from tests.parts import table
+from tests.parts.__main__ import describe_left_out
 from tests.parts.changes import find_change
 from tests.parts.part import PRIVACY_AND_ACCESS, Part, all_files, is_quick
 from tests.parts.repeats import REPEATS
@@ -20,9 +21,9 @@ ONLY_REPEATS = {"walkthrough-flower", "walkthrough-lora"}
 OF_LOCALCLOUD = {"localcloud-integration", "localcloud-unit"}
 
 
-def whole_parts(changed):
+def whole_parts(changed, budget=None):
     """Return the parts with a sample that `make test-changed` runs in full."""
-    return {part.name for part in choose_parts(["test-changed"], changed) if part.paths and part.name in PARTS}
+    return {part.name for part in choose_parts(["test-changed"], changed, budget) if part.paths and part.name in PARTS}
 
 
 @pytest.mark.parametrize(
@@ -37,8 +38,8 @@ def whole_parts(changed):
         (["edgetrain/server/state/fleet/tickets.py"], {"integration", "faults", "api", "judges"}),
         (["edgetrain/inputs/tables/dates.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e", "judges"}),
         (["edgetrain/datasets/boxes/voc.py"], {"integration", "accuracy", "sites", "cli", "tasks", "e2e"}),
-        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD - ONLY_REPEATS - {"sanitizers"}),
-        (["pyproject.toml"], WITH_PATHS - ONLY_REPEATS),
+        (["edgetrain/contracts/tickets.py"], WITH_PATHS - OF_LOCALCLOUD - {"sanitizers"}),
+        (["pyproject.toml"], WITH_PATHS),
         (["localcloud/iam/evaluator.py"], {"judges", *OF_LOCALCLOUD}),
     ],
 )
@@ -55,21 +56,35 @@ def test_every_file_of_the_package_selects_slow_tests():
 
 
 @pytest.mark.parametrize("changed", [None, ["requirements/dev.lock"]])
-def test_an_unknown_change_or_a_new_library_gets_all_slow_tests_but_the_repeats(changed):
-    parts = choose_parts(["test-changed"], changed)
+def test_an_unknown_change_or_a_new_library_gets_all_tests_and_a_large_budget_all_but_the_repeats(changed):
+    assert set(choose_parts(["test-changed"], changed)) == set(TARGETS["test-changed"])
+    parts = choose_parts(["test-changed"], changed, budget=10 * HOUR)
     assert all(part.selects({"slow"}) and part.files() for part in parts)
     words = {word for part in parts for word in part.command()}
     left = {file for part in TARGETS["test-changed"] for file in part.files()} - words
     assert left | {word.removeprefix("--deselect=") for word in words if "--deselect" in word} == REPEATS.keys()
 
 
-def test_a_narrow_change_and_a_named_part_keep_the_repeats():
+def test_a_change_without_a_budget_and_a_named_part_keep_the_repeats():
     assert not any(part.deselected for part in choose_parts(["test-changed"], ["web/src/main.ts"]))
-    assert PARTS["e2e"] in choose_parts(["test-changed", "e2e"])
+    assert PARTS["e2e"] in choose_parts(["test-changed", "e2e"], budget=0)
+
+
+def test_a_budget_goes_to_the_judges_and_then_to_the_most_changed_parts_that_fit():
+    changed = ["localcloud/iam/evaluator.py", "web/src/main.ts", "web/src/api.ts"]
+    seconds = table.SLOW_SECONDS
+    assert whole_parts(changed, 0) == set()
+    assert whole_parts(changed, seconds["judges"] + seconds["e2e"]) == {"judges", "e2e"}
+    assert whole_parts(changed, seconds["judges"] + seconds["e2e"] - 1) == {"judges", *OF_LOCALCLOUD}
+    assert "the slow tests of e2e. " in describe_left_out(changed, seconds["judges"] + seconds["e2e"] - 1)
+
+
+def test_every_part_that_a_change_adds_to_a_budget_has_its_seconds():
+    assert table.SLOW_SECONDS.keys() == WITH_PATHS - ONLY_REPEATS
 
 
 def test_ci_always_installs_the_wheel_and_follows_the_main_tutorials():
-    names = {part.name.removeprefix("walkthrough-") for part in choose_parts(["test-changed"], [])}
+    names = {part.name.removeprefix("walkthrough-") for part in choose_parts(["test-changed"], [], budget=0)}
     assert {"wheel", "first_federation", "your_own_task", "hospitals", "aws", "own_trainer"} <= names
 
 
