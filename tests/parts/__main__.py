@@ -10,7 +10,7 @@ from edgetrain.common.cores import usable_cores
 from tests.helpers.project import ROOT
 from tests.parts.changes import find_change
 from tests.parts.running import run_parts
-from tests.parts.table import CHANGED, PARTS, TARGETS, choose_parts, find_over_budget
+from tests.parts.table import CHANGED, PARTS, TARGETS, choose_jobs, choose_parts, find_over_budget
 
 #: macOS allows only 256 open files unless a process asks for more.
 OPEN_FILES = 4096
@@ -19,12 +19,12 @@ OPEN_FILES = 4096
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.parts", description=__doc__)
     parser.add_argument("names", nargs="+", choices=[*TARGETS, *PARTS], metavar="TARGET_OR_PART")
-    parser.add_argument("--jobs", type=int, default=usable_cores() + 1, help="parts at once; tests also wait")
+    parser.add_argument("--jobs", type=int, help="parts at once")
     parser.add_argument("--since", help=f"the commit with which {CHANGED} compares")
     parser.add_argument("--budget", type=int, help=f"the processor seconds that {CHANGED} may spend on slow tests")
     parser.add_argument("--pytest", type=shlex.split, default=[], help="more options for pytest")
     given = parser.parse_args()
-    if given.jobs < 1:
+    if given.jobs is not None and given.jobs < 1:
         parser.error(f"JOBS is {given.jobs}: expected at least 1")
     if given.budget is not None and given.budget < 0:
         parser.error(f"BUDGET is {given.budget}: expected 0 or more seconds")
@@ -45,8 +45,9 @@ def main() -> int:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == 256:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(OPEN_FILES, hard), hard))
+    parts = choose_parts(given.names, changed, given.budget)
     try:
-        has_passed = run_parts(choose_parts(given.names, changed, given.budget), given.jobs, given.pytest)
+        has_passed = run_parts(parts, given.jobs or choose_jobs(parts, usable_cores()), given.pytest)
     except KeyboardInterrupt:
         return 130
     if given.budget is not None:

@@ -257,6 +257,11 @@ def choose_parts(names: Sequence[str], changed: Collection[str] | None = None, b
     return [part for part in shortened if not part.deselected or part.files()]
 
 
+def choose_jobs(parts: Collection[Part], cores: int) -> int:
+    """Return how many parts run at once. Most parts also wait, but quick ones do not, and only slow each other down."""
+    return cores if set(parts) <= set(QUICK) else cores + 1
+
+
 def find_over_budget(changed: Collection[str] | None, budget: int) -> list[Part]:
     """Return the touched parts whose slow tests do not fit into a budget of processor seconds.
 

@@ -88,6 +88,10 @@ def test_ci_always_installs_the_wheel_and_follows_the_main_tutorials():
     assert {"wheel", "first_federation", "your_own_task", "hospitals", "aws", "own_trainer"} <= names
 
 
+def test_only_the_quick_parts_get_no_more_jobs_than_cores():
+    assert [table.choose_jobs(choose_parts(names), 2) for names in (["test"], ["test", "e2e"])] == [2, 3]
+
+
 def test_a_sample_leaves_out_only_slow_tests():
     (sample,) = [part for part in choose_parts(["test-changed"], []) if part.name == "faults (sample)"]
     assert (sample.files(), sample.selects({"faults"}), sample.selects({"slow"})) == (
