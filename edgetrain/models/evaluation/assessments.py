@@ -132,7 +132,7 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
         result += f", and {naive.describe(judged)}"
     return Verdict(
         is_poor=is_poor,
-        summary=f"{result}.{_describe_weakest(found)}{_describe_false_alarms(found)}",
+        summary=f"{result}.{_describe_weakest(found)}",
         advice=_advise(found, judged, remedy, naive) if faults else None,
         warning=f"Warning: this model {', and '.join(faults)}." if faults else None,
     )
@@ -150,7 +150,10 @@ def _describe_interval(found: AnswerResults, metric: str) -> str:
 
 
 def _describe_weakest(found: AnswerResults) -> str:
-    """Return a sentence about the class with the lowest recall, or the number with the largest relative error, after a space."""
+    """Describe the class with the lowest recall and any flood of false alarms, or the number with the largest relative error.
+
+    The text begins with a space, unless it is empty.
+    """
     if len(found.numbers) > 1:
         name, errors = next(iter(found.numbers.items()))
         rmse, deviation = (format_metric("rmse", one) for one in (errors.rmse, errors.deviation))
@@ -158,22 +161,25 @@ def _describe_weakest(found: AnswerResults) -> str:
     name, counts = next(iter(found.classes.items()), ("", None))
     if counts is None or counts.right == counts.examples:
         return ""
-    return f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}.'
+    weakest = f' The weakest class is "{name}": it finds {counts.right:,} of {counts.examples:,}'
+    rare = _find_class_of_false_alarms(found)
+    if rare is None:
+        return f"{weakest}."
+    counts = found.classes[rare]
+    alarms = counted(counts.answers - counts.right, "false alarm")
+    if rare == name:
+        return f"{weakest}, with {alarms}."
+    return f'{weakest}. Of the rare class "{rare}", it finds {counts.right:,} of {counts.examples:,}, with {alarms}.'
 
 
-def _describe_false_alarms(found: AnswerResults) -> str:
-    """Return a sentence about the rare class with the lowest precision, after a space, if most such answers are wrong."""
-    commonest = max((counts.examples for counts in found.classes.values()), default=0)
+def _find_class_of_false_alarms(found: AnswerResults) -> str | None:
+    """Return the rare class with the lowest precision, among those that are given too often and are mostly wrong."""
+    commonest = max(counts.examples for counts in found.classes.values())
     precisions = {}
     for name, counts in found.classes.items():
         if 0 < counts.examples < RARE * commonest and counts.answers > max(2 * counts.right, counts.examples):
             precisions[name] = counts.right / counts.answers
-    if not precisions:
-        return ""
-    name = min(precisions, key=precisions.__getitem__)
-    counts = found.classes[name]
-    alarms = counted(counts.answers - counts.right, "false alarm")
-    return f' Of the rare class "{name}", it finds {counts.right:,} of {counts.examples:,}, with {alarms}.'
+    return min(precisions, key=precisions.__getitem__, default=None)
 
 
 def _explain_missing_counts(found: AnswerResults) -> str:

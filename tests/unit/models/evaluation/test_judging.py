@@ -42,12 +42,16 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
     assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()
 
 
-@pytest.mark.parametrize(("false_alarms", "is_named"), [(0, False), (40, False), (41, True), (600, True)])
-def test_false_alarms_are_counted_once_they_outnumber_the_rare_examples_found(false_alarms, is_named):
-    summary = verdict_of(*assess(40, false_alarms), is_federated=True).summary
-    sentence = f'Of the rare class "fault", it finds 40 of 48, with {false_alarms} false alarms.'
-    assert summary.endswith(sentence) == is_named
-    assert ("false alarm" in summary) == is_named
+@pytest.mark.parametrize(
+    ("false_alarms", "ending"),
+    [
+        (40, 'The weakest class is "fault": it finds 40 of 48.'),
+        (41, 'The weakest class is "fault": it finds 40 of 48, with 41 false alarms.'),
+        (600, 'it finds 1,352 of 1,952. Of the rare class "fault", it finds 40 of 48, with 600 false alarms.'),
+    ],
+)
+def test_false_alarms_are_counted_once_they_outnumber_the_rare_examples_found(false_alarms, ending):
+    assert verdict_of(*assess(40, false_alarms), is_federated=True).summary.endswith(ending)
 
 
 @pytest.mark.parametrize(("found_faults", "has_doubt"), [(46, False), (4, True)])
