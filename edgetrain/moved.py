@@ -188,6 +188,8 @@ SPLIT: Final = {
         "edgetrain.server.validation.data_needs",
     ),
 }
+#: A module -> earlier name -> today's name, for what the copies of an earlier release's application use.
+RENAMED: Final = {"edgetrain.limits": {"LAMBDA_LEAST_MEMORY_MB": "LAMBDA_MIN_MEMORY_MB"}}
 
 
 def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None:
@@ -203,21 +205,23 @@ def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None
     return find_current_name(current, moved) or current
 
 
-def _find_split_name(module: str, name: str) -> object:
-    """Return a name that a module of `SPLIT` lacks from the module that has it now, or raise `AttributeError`."""
+def _find_earlier_name(module: str, name: str) -> object:
+    """Return what an earlier name of a module of `SPLIT` or `RENAMED` stands for, or raise `AttributeError`."""
+    if name in RENAMED.get(module, ()):
+        return getattr(import_module(module), RENAMED[module][name])
     if not name.startswith("_"):
-        for part in map(import_module, SPLIT[module]):
+        for part in map(import_module, SPLIT.get(module, ())):
             if hasattr(part, name):
                 return getattr(part, name)
     raise AttributeError(f"module {module!r} has no attribute {name!r}")
 
 
-class _SplitLoader(SourceFileLoader):
-    """Loads a module of `SPLIT` with a fallback for its earlier names. Type checkers do not see it, so our code cannot use them."""
+class _FallbackLoader(SourceFileLoader):
+    """Loads a module with a fallback for its earlier names. Type checkers do not see it, so our code cannot use them."""
 
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
-        vars(module)["__getattr__"] = partial(_find_split_name, module.__name__)
+        vars(module)["__getattr__"] = partial(_find_earlier_name, module.__name__)
 
 
 class _MovedModules(MetaPathFinder, Loader):
@@ -229,10 +233,10 @@ class _MovedModules(MetaPathFinder, Loader):
     def find_spec(
         self, fullname: str, path: Sequence[str] | None = None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
-        if fullname in SPLIT:
+        if fullname in SPLIT or fullname in RENAMED:
             spec = PathFinder.find_spec(fullname, path)
             if spec is not None and isinstance(spec.loader, SourceFileLoader):
-                spec.loader = _SplitLoader(fullname, spec.loader.path)
+                spec.loader = _FallbackLoader(fullname, spec.loader.path)
             return spec
         if fullname in DISSOLVED:
             return ModuleSpec(fullname, self, is_package=True)

@@ -16,6 +16,7 @@ RANDOM_LABELS = "tests/unit/sdk/test_random_labels.py::test_no_verdict_beats_cha
 SITES_JOB = f"{INTEGRATION}sites/test_own_trainer.py::test_a_sites_job_"
 DOCTOR = f"{INTEGRATION}cloud/test_doctor.py::test_"
 INTERRUPTED_DEMO = f"{INTEGRATION}cli/test_endings.py::test_a_demonstration_that_is_interrupted_leaves_nothing"
+EARLIER_APPLICATION = f"{INTEGRATION}cli/test_earlier_application.py::test_"
 DINOV2 = f"{INTEGRATION}tasks/test_dinov2.py::test_"
 LOCAL_JOB = f"{INTEGRATION}training_jobs/test_local.py::test_a_"
 STRATEGIES = f"{INTEGRATION}federation/test_optimisers.py::test_"
@@ -33,7 +34,7 @@ REPEATS = {
     f"{WALKTHROUGHS}test_versions.py": f"{INTEGRATION}serving/test_promotion.py",
     f"{WALKTHROUGHS}test_python_page.py": f"{INTEGRATION}federation/test_python_api.py",
     f"{WALKTHROUGHS}test_wheel.py::test_the_cdk_synthesises": CONSTRUCT,
-    f"{INTEGRATION}cli/test_earlier_application.py::test_it_deploys": CONSTRUCT,
+    f"{EARLIER_APPLICATION}it_deploys": f"{EARLIER_APPLICATION}the_package_has_every_name",
     f"{OWN_STRATEGY}a_strategy": f"{OWN_STRATEGY}scaffold",
     f"{OWN_TRAINER}the_network_loads": "tests/unit/sdk/test_exported_onnx.py",
     f"{OWN_TRAINER}an_example_is_short_and_learns": f"{OWN_TRAINER}three_strategies",

@@ -1,6 +1,10 @@
 """A copy of the application that an earlier version has written works with today's package."""
 
+import ast
 import subprocess
+from importlib import import_module
+from importlib.util import find_spec
+from types import ModuleType
 
 import numpy as np
 import pytest
@@ -12,8 +16,6 @@ from edgetrain.deployment.packaging.layers import CACHE
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.project import ROOT
 from tests.helpers.releases import COMMITS, read_released_file
-
-pytestmark = pytest.mark.slow
 
 #: The last release before the modules and the handlers moved.
 RELEASE = "0.6"
@@ -33,6 +35,41 @@ def application(tmp_path):
     return folder
 
 
+def find_missing_names(source):
+    """Return the names of the package that a source imports, or reads from an imported module, and that do not exist."""
+    nodes = list(ast.walk(ast.parse(source)))
+    imported = {}
+    missing = []
+    for node in nodes:
+        if not isinstance(node, ast.ImportFrom) or not (node.module or "").startswith(("edgetrain", "localcloud")):
+            continue
+        module = import_module(node.module)
+        for alias in node.names:
+            full_name = f"{node.module}.{alias.name}"
+            if hasattr(module, alias.name):
+                imported[alias.asname or alias.name] = getattr(module, alias.name)
+            elif hasattr(module, "__path__") and find_spec(full_name):
+                imported[alias.asname or alias.name] = import_module(full_name)
+            else:
+                missing.append(full_name)
+    for node in nodes:
+        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
+            owner = imported.get(node.value.id)
+            if isinstance(owner, ModuleType) and not hasattr(owner, node.attr):
+                missing.append(f"{owner.__name__}.{node.attr}")
+    return missing
+
+
+def test_the_package_has_every_name_that_it_uses(application):
+    planted = "from edgetrain import limits\nfrom edgetrain.keys import lost\nlimits.GONE + limits.MIB"
+    assert find_missing_names(planted) == ["edgetrain.keys.lost", "edgetrain.limits.GONE"]
+    files = [file for folder in ("stacks", "lambdas", "training_jobs") for file in (application / folder).rglob("*.py")]
+    assert len(files) > 50
+    sources = [file.read_text() for file in (application / "app.py", *files)]
+    assert [name for source in sources for name in find_missing_names(source)] == []
+
+
+@pytest.mark.slow
 def test_it_deploys_and_trains_in_both_ways(application, tmp_path):
     assert (application / "lambdas" / "train_client" / "handler.py").is_file()
     shell = Shell(tmp_path / "cloud", application)
