@@ -89,6 +89,7 @@ def test_the_page_has_each_parts_table_with_its_columns(part: str, tmp_path: Pat
     assert {row.count("|") for row in rows} == {head.count("|")}
 
 
+@pytest.mark.tensorflow
 @pytest.mark.skipif(
     not Path(os.environ.get("EDGETRAIN_DATASETS", "/nonexistent"), "heart").is_dir(),
     reason="EDGETRAIN_DATASETS has no folder heart",

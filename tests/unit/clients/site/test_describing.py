@@ -128,6 +128,7 @@ def test_statistics_are_those_of_all_rows(tmp_path, min_group):
     assert (columns["weight"].unit, round(columns["weight"].mean), round(columns["seen"].mean)) == ("kg", 70, 2022)
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("min_group", [1, 10])
 def test_the_four_hospitals(tmp_path, min_group):
     files = sorted(real("heart").glob("*.data"))
@@ -142,6 +143,7 @@ def test_the_four_hospitals(tmp_path, min_group):
         np.testing.assert_array_equal(examples.y["y"], frame["14"])
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("min_group", [1, 10])
 def test_the_titanic(tmp_path, min_group):
     frame = pd.read_csv(real("titanic") / "train.csv")
