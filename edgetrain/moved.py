@@ -206,7 +206,7 @@ def find_current_name(name: str, moved: Mapping[str, str] = MOVED) -> str | None
 
 
 def _find_earlier_name(module: str, name: str) -> object:
-    """Return what an earlier name of a module of `SPLIT` or `RENAMED` stands for, or raise `AttributeError`."""
+    """Return a module's attribute that has been moved or renamed, or raise `AttributeError`."""
     if name in RENAMED.get(module, ()):
         return getattr(import_module(module), RENAMED[module][name])
     if not name.startswith("_"):
