@@ -6,7 +6,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
-from edgetrain.contracts.tasks import Kind
+from edgetrain.contracts.tasks import Kind, Thresholds
 
 #: The key of `preprocessing` that is set if examples have the shape of images, but were arrays: their pixels' scale is unknown.
 FROM_ARRAYS: Final = "from_arrays"
@@ -76,6 +76,9 @@ class ModelInterface(Contract):
     )
     example: dict[str, Any] | None = Field(description="A valid instance, unless it is an array.")
     most_instances: int = Field(ge=1, description="In one request; for logs and sound, the windows that it may give.")
+    thresholds: Thresholds | None = optional(
+        "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
+    )
 
 
 class OnnxSpec(Contract):
@@ -114,9 +117,9 @@ class InstancePrediction(Contract):
     at: float | str | None = optional(
         "Of a forecast: the time that is forecast. Its `end` is that of the last reading."
     )
-    label: str | None = optional("Classes: the most likely one; null for silence, unless the task has a class for it.")
+    label: str | None = optional("Classes: the predicted one; null for silence, unless the task has a class for it.")
     labels: tuple[str, ...] | None = optional("Several labels: those with a probability of at least 0.5.")
-    steps: list[Any] | None = optional("A class for each step: the most likely ones, nested as the steps are.")
+    steps: list[Any] | None = optional("A class for each step: the predicted ones, nested as the steps are.")
     probabilities: dict[str, float | list[Any]] | None = optional(
         "Of each class or label; with steps, nested as they are."
     )

@@ -51,11 +51,12 @@ FEATURE_STEP: Final = 1 / 16
 AVERAGE_BOXES: Final = "average_boxes"
 #: Earlier devices and sites refuse unknown fields, so `task.json` has these in `preprocessing`, under their names with a prefix.
 STOWED: Final = "edgetrain_"
-STOWED_FIELDS: Final = ("label_scale",)
+STOWED_FIELDS: Final = ("label_scale", "thresholds")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
-
+#: A threshold for each class, in the order of the labels. `edgetrain.common.decisions` applies them.
+Thresholds = tuple[Annotated[float, Field(gt=0, lt=1)], ...]
 
 Carried = Annotated[
     tuple[str, ...],
@@ -114,6 +115,10 @@ class TaskSpec(Contract):
 
     `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`). Without it the program runs in LiteRT
     everywhere. A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
+
+    `thresholds` decide a classifier's class, and have no effect on training. A version's thresholds are those in its own `task.json`, and
+    nowhere else. So the same model with other thresholds is a new version whose `task.json` is `with_thresholds`, and whose lineage keeps
+    the `program_id`. Only what was counted by class differs too: its metrics, its assessment, and the answers in its `reference.json`.
     """
 
     format: Literal[1] = 1
@@ -145,6 +150,9 @@ class TaskSpec(Contract):
     trainer: TrainerSpec | None = optional("Set if the program is the task's own Python code (docs/own_trainer.md).")
     learner: LearnerSpec | None = optional("Set if the model is computed from sums over the examples.")
     label_scale: LabelScale | None = optional("Set if the program's gradients are those of standardised labels.")
+    thresholds: Thresholds | None = optional(
+        "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
+    )
 
     @model_validator(mode="before")
     @classmethod
@@ -175,6 +183,12 @@ class TaskSpec(Contract):
         has_both, has_neither = self.x != NO_INPUT and "y" in self.model_fields_set, self.x == NO_INPUT and not self.y
         if not (has_neither if self.reads_own_data else has_both):
             raise ValueError("expected x and y, unless a trainer reads its own data: then neither")
+        return self
+
+    @model_validator(mode="after")
+    def _has_a_threshold_for_each_class(self) -> Self:
+        if self.thresholds is not None and (self.kind != "classification" or len(self.thresholds) != len(self.labels)):
+            raise ValueError("expected thresholds only for a classifier, and one for each of its labels")
         return self
 
     @model_serializer(mode="wrap")
@@ -344,6 +358,10 @@ class TaskSpec(Contract):
     def learned(self) -> tuple[TensorSpec, ...]:
         """Return the weights that have gradients."""
         return tuple(tensor for tensor in self.weights if tensor.name not in self.statistics)
+
+    def with_thresholds(self, thresholds: Thresholds | None) -> Self:
+        """Return the spec with other thresholds, such as those from `edgetrain.common.text.class_settings.parse_thresholds`."""
+        return self.model_copy(update={"thresholds": thresholds})
 
     def as_trained(self, settings: ClientSettings) -> Self:
         """Return the spec for a run with these settings: without its learner, if the run trains that layer by DP-SGD."""

@@ -45,6 +45,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         columns=tuple(map(_describe_column, entries)),
         missing=() if table is None else table["missing"],
         steps=spec.steps,
+        thresholds=spec.thresholds,
         x_range=spec.preprocessing.get(X_RANGE),
         ink=_find_ink_levels(spec) if kind is ARRAYS else None,
         input=None if declared is None else declared.to_json(),

@@ -29,6 +29,7 @@ class Given:
     labels: Sequence[str] | None = None
     kind: Kind | None = None
     class_weight: Any = None
+    thresholds: Any = None
     learner: Any = None
     input_kind: Any = None
     example: tuple[int, ...] | None = None

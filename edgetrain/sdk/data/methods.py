@@ -46,6 +46,7 @@ class DataMethods:
         labels: Sequence[str] | None = None,
         kind: Literal["classification", "multilabel", "regression"] | None = None,
         class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
+        thresholds: Mapping[Any, float] | None = None,
         learner: "Linear | None" = None,
         input_kind: "InputSettings | None" = None,
         label_column: str | Sequence[str] | None = None,

@@ -99,6 +99,7 @@ def simulate(
     labels: Sequence[str] | None = None,
     kind: Literal["classification", "multilabel", "regression"] | None = None,
     class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
+    thresholds: Mapping[Any, float] | None = None,
     learner: Linear | None = None,
     input_kind: InputSettings | None = None,
     label_column: str | Sequence[str] | None = None,
@@ -139,6 +140,7 @@ def simulate(
         labels: The names of a Keras model's classes, in the order of its outputs. Default: the sorted names in the data, or numbers.
         kind: What a Keras model learns, if its loss does not show that; or what trees learn from data in memory.
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
+        thresholds: The probability from which each of a Keras model's classes is predicted, such as `{"fails": 0.04}`.
         learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.

@@ -9,6 +9,7 @@ from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_TASK, Task
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.trainer_file import TrainerTask
 from edgetrain.tasks.kinds import is_stated, loss_named
+from edgetrain.tasks.thresholds import thresholds_of
 
 
 def list_settings(task: Task) -> tuple[TaskSetting, ...]:
@@ -22,13 +23,16 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
     }
     stated = {name for name in ("kind", "loss", "metrics") if is_stated(type(task), name)} | client.model_fields_set
     stated |= set() if weights is None else {"class_weight"}
+    if (thresholds := thresholds_of(task)) is not None:
+        values["thresholds"] = thresholds
+        stated.add("thresholds")
     for name in ClientSettings.model_fields:
         if name not in OptimizerSettings.model_fields:
             values[name] = getattr(client, name)
         if name == "learning_rate":
             values |= client.of_optimizer
     if isinstance(task, TrainerTask):
-        shown = {"metrics", *settings_read(task.takes), *(["kind"] if task.labels else [])}
+        shown = {"metrics", "thresholds", *settings_read(task.takes), *(["kind"] if task.labels else [])}
         values = {name: value for name, value in values.items() if name in shown} | dict(client.tunable or {})
         stated |= {*task.tunable}
     if task.learner is not None:

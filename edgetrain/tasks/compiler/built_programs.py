@@ -37,6 +37,7 @@ SETTINGS: Final = (
     "metrics",
     "program_batch",
     "class_weight",
+    "thresholds",
     "weighted",
     "average_boxes",
 )

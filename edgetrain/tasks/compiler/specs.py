@@ -9,6 +9,7 @@ from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.tasks.base import Task, find_label_scale
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.kinds import loss_named
+from edgetrain.tasks.thresholds import thresholds_of
 
 #: Every build of a task starts from the same weights.
 INITIAL_SEED: Final = 7
@@ -44,6 +45,7 @@ def task_spec(
         training_defaults=task.training_defaults,
         weighted=task.weighted is True or class_weight is not None,
         class_weight=class_weight,
+        thresholds=thresholds_of(task),
         trainer=trainer,
         label_scale=find_label_scale(task),
     )

@@ -29,6 +29,7 @@ from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, sho
 from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
 from edgetrain.tasks.files.trees_file import TreesTask, make_trees_task
 from edgetrain.tasks.kinds import complaint_about
+from edgetrain.tasks.thresholds import thresholds_of
 
 GROUP: Final = "edgetrain.tasks"
 ENDING: Final = ".py"
@@ -280,6 +281,7 @@ def _checked(kind: type[Task], where: str) -> Task:
         ) from error
     try:
         class_weight_of(task)
+        thresholds_of(task)
     except TaskInvalid as error:
         raise TaskInvalid(f"{where}: {error}") from error
     return task

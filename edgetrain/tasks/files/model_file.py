@@ -25,6 +25,7 @@ from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Ex
 from edgetrain.tasks.example_identity import hold_out_rows
 from edgetrain.tasks.examples import checked_examples
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
+from edgetrain.tasks.thresholds import read_thresholds_variable
 
 if TYPE_CHECKING:
     import keras
@@ -147,6 +148,7 @@ def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict
     """Return a task's attributes that follow from its file's name and functions, and those that the file states."""
     settings = {name: getattr(module, name) for name in TAKEN if hasattr(module, name)}
     settings |= {name: getattr(module, name) for name, kind in TAKEN_IF if isinstance(vars(module).get(name), kind)}
+    settings |= read_thresholds_variable(module)
     if GENERATED in (module.__doc__ or ""):
         settings.setdefault("task_origin", TaskOrigin(kind="clients"))
         if isinstance(vars(module).get("model_name"), str):  # other files use this name for other things

@@ -23,6 +23,7 @@ from edgetrain.tasks.files.model_file import ShortTask
 from edgetrain.tasks.files.plain_values import text_of
 from edgetrain.tasks.files.recording import has_keras
 from edgetrain.tasks.kinds import is_stated
+from edgetrain.tasks.thresholds import thresholds_of
 
 #: The classes that a stand-in can have, by name.
 BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, ShortTask, Detection)}
@@ -95,6 +96,8 @@ def attributes_of(task: Task) -> dict[str, Any]:
     found = {name: getattr(task, name) for name in names}
     if "class_weight" in found:
         found["class_weight"] = class_weight_of(task)
+    if "thresholds" in found:
+        found["thresholds"] = thresholds_of(task)
     if not isinstance(task.loss, str):
         origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
         found |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}

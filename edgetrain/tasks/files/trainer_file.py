@@ -47,6 +47,7 @@ from edgetrain.tasks.files.trainer_variables import (
     shapes_of,
     statistics_of,
 )
+from edgetrain.tasks.thresholds import read_thresholds_variable
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
 #: The same for a file that returns its answers.
@@ -183,6 +184,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
         parameters = {name: one for name, one in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
+    settings |= read_thresholds_variable(module)
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
     if kind == "detection" and (reads or not predicts):
         raise TaskInvalid(

@@ -1,0 +1,24 @@
+"""Decide a classifier's class from its outputs and its thresholds. `web/src/decisions.ts` is the browsers' port."""
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+
+def decide_classes(
+    outputs: npt.NDArray[Any], thresholds: Sequence[float] | None, *, are_logits: bool = False
+) -> npt.NDArray[np.intp]:
+    """Return the number of the class with the largest probability / threshold, for outputs [..., classes].
+
+    Without thresholds that is the most likely class. In a tie the class with the smaller threshold wins, and then the first. So one of
+    two classes is predicted from its threshold on.
+    """
+    if thresholds is None:
+        return np.asarray(outputs.argmax(-1))
+    wide = outputs.astype(np.float64)
+    if are_logits:
+        wide = np.exp(wide - wide.max(-1, keepdims=True))  # the softmax's divisor changes no order
+    order = np.argsort(thresholds, kind="stable")
+    return np.asarray(order[(wide / np.asarray(thresholds))[..., order].argmax(-1)])
