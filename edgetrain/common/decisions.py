@@ -6,6 +6,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.array_types import Float64
+
 
 def decide_classes(
     outputs: npt.NDArray[Any], thresholds: Sequence[float] | None, *, are_logits: bool = False
@@ -21,4 +23,9 @@ def decide_classes(
     if are_logits:
         wide = np.exp(wide - wide.max(-1, keepdims=True))  # the softmax's divisor changes no order
     order = np.argsort(thresholds, kind="stable")
-    return np.asarray(order[(wide / np.asarray(thresholds))[..., order].argmax(-1)])
+    return np.asarray(order[divide_by_thresholds(wide, thresholds)[..., order].argmax(-1)])
+
+
+def divide_by_thresholds(probabilities: Float64, thresholds: Sequence[float] | None) -> Float64:
+    """Return the numbers that the decision compares: each class's probability / threshold, or the probabilities themselves."""
+    return probabilities if thresholds is None else probabilities / np.asarray(thresholds)

@@ -1,12 +1,14 @@
-"""Find the doubtful answers of a version: detections with a score near its threshold, or a class that is barely the most probable."""
+"""Find the doubtful answers of a version: detections with a score near its threshold, or a class that is barely ahead of the next."""
 
 from dataclasses import dataclass, replace
 from typing import Final, Self
 
 from edgetrain.common.array_types import Float64
+from edgetrain.common.decisions import divide_by_thresholds
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.inputs.encoders import Inputs
 from edgetrain.models.detection.detections import Detection
 from edgetrain.models.detection.thresholds import lowest_doubtful
@@ -15,7 +17,7 @@ from edgetrain.models.inference.predictor import Predictor
 
 #: Reported detections with a lower score are doubtful, if the version has no doubt score.
 DOUBTFUL_SCORE: Final = 0.6
-#: A class is doubtful unless it is this many times as probable as the next one.
+#: A class is doubtful unless it is this many times as probable as the next one, each relative to its threshold.
 CLEAR_RATIO: Final = 3.0
 
 
@@ -50,20 +52,23 @@ class Doubts:
 def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
     """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful; otherwise nothing."""
     probabilities = answers.values[0]
-    if _is_clear(probabilities):
+    if _is_clear(probabilities, answers.interface.thresholds):
         return ()
-    return (Detection(int(probabilities.argmax()), float(probabilities.max()), 0.0, 0.0, 1.0, 1.0),)
+    label = int(answers.decide()[0])
+    return (Detection(label, float(probabilities[label]), 0.0, 0.0, 1.0, 1.0),)
 
 
 def list_doubtful_windows(answers: Answers) -> list[tuple[int, int]]:
     """Return the position and the class of each doubtful answer. Equal probabilities for all classes mean silence, which is no doubt."""
     return [
-        (at, int(row.argmax())) for at, row in enumerate(answers.values) if row.min() < row.max() and not _is_clear(row)
+        (at, int(label))
+        for at, (row, label) in enumerate(zip(answers.values, answers.decide(), strict=True))
+        if row.min() < row.max() and not _is_clear(row, answers.interface.thresholds)
     ]
 
 
-def _is_clear(probabilities: Float64) -> bool:
-    second, best = sorted(probabilities)[-2:]
+def _is_clear(probabilities: Float64, thresholds: Thresholds | None) -> bool:
+    second, best = sorted(divide_by_thresholds(probabilities, thresholds))[-2:]
     return bool(best >= CLEAR_RATIO * second)
 
 

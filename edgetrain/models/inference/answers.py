@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
+from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import Kind
 from edgetrain.contracts.drift import Counts
 from edgetrain.contracts.predictions import ModelInterface
@@ -60,9 +61,13 @@ class Answers:
         """Return the names of the last axis of `values`, or its indices as text if the task has no labels."""
         return self.interface.labels or tuple(map(str, range(self.values.shape[-1])))
 
+    def decide(self) -> npt.NDArray[np.intp]:
+        """Return the number of the predicted class of each instance and step, by the version's thresholds."""
+        return decide_classes(self.values, self.interface.thresholds)
+
     def choose_classes(self) -> list[Any]:
-        """Return the most likely class of each instance, nested as its steps are; None where the model heard only silence."""
-        chosen = np.array(self.labels, object)[self.values.argmax(-1)]
+        """Return the predicted class of each instance, nested as its steps are; None where the model heard only silence."""
+        chosen = np.array(self.labels, object)[self.decide()]
         chosen[self.find_silence()] = None
         return [*chosen.tolist()]
 

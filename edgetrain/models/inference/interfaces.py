@@ -8,7 +8,7 @@ from typing import Any, Final
 from edgetrain import keys, limits
 from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import IGNORED, column_entries
-from edgetrain.contracts.predictions import InputColumn, ModelInterface
+from edgetrain.contracts.predictions import InputColumn, ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.inputs.arrays.spec import ARRAYS
 from edgetrain.inputs.declarations import (
@@ -71,7 +71,12 @@ def read_served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Call
         return describe_interface(spec)
     if (found := read_attached_onnx(spec.task, version, get)) is None:
         raise DataInvalid(f"version {version} of task {spec.task!r} is promoted, but has no {keys.ONNX_SPEC_FILE}")
-    return found[0].interface
+    return describe_onnx_interface(spec, found[0])
+
+
+def describe_onnx_interface(spec: TaskSpec, onnx: OnnxSpec) -> ModelInterface:
+    """Return the interface of a trainer's version: that of its `onnx.json`, with the thresholds of its `task.json`."""
+    return onnx.interface.model_copy(update={"thresholds": spec.thresholds})
 
 
 def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:

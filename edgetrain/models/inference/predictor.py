@@ -26,7 +26,7 @@ from edgetrain.inputs.refusals import name_request_option
 from edgetrain.inputs.tables.examples import Form
 from edgetrain.models.inference.answers import Answers, collect_detections, convert_outputs, join_answers
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
-from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.interfaces import describe_interface, describe_onnx_interface
 from edgetrain.models.inference.onnx_detector import OnnxDetector
 from edgetrain.models.inference.onnx_model import OnnxModel
 from edgetrain.models.inference.recordings import RecordingEncoder
@@ -89,7 +89,8 @@ class Predictor:
             raise ProgramInvalid(f"a delegate runs {keys.MODEL_FILE}, which a trainer's version lacks: leave it out")
         else:
             self._onnx = _read_spec(folder / keys.ONNX_SPEC_FILE, OnnxSpec)
-            self.interface, self.output = self._onnx.interface, self._onnx.output
+            self.interface = describe_onnx_interface(spec, self._onnx)
+            self.output = self._onnx.output
             self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
             self.detector = self.model if isinstance(self.model, OnnxDetector) else None
         if TABLE_COLUMNS in spec.preprocessing:

@@ -95,7 +95,7 @@ class InputMeter:
 def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
     """Return the quantities of answers, and their values [examples, quantities]. With a class for each step, these are percentages."""
     values, labels, kind = answers.values, answers.labels, answers.interface.kind
-    first, best = labels[: limits.MAX_COUNTED_LABELS], values.argmax(-1)
+    first, best = labels[: limits.MAX_COUNTED_LABELS], answers.decide()
     if kind == "regression":
         return [Quantity("answer", label) for label in first], values[:, : len(first)]
     if answers.detections is not None:

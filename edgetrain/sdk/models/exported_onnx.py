@@ -77,7 +77,7 @@ def make_served_files(
         spec = _with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec
     fit = ImageFit(resize=image.resize, interpolation=image.interpolation) if image and spec.reads_own_data else None
     described = OnnxSpec(
-        interface=describe_interface(spec).model_copy(update={"fit": fit}),
+        interface=describe_interface(spec.with_thresholds(None)).model_copy(update={"fit": fit}),
         image=image,
         min_score=min_score,
         output=output,

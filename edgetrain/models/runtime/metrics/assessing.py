@@ -87,14 +87,14 @@ def assess_answers(
         timeline = _make_timeline(spec, x, labels, answers, owners)
         found = found.model_copy(update={"naive": naive, "timeline": timeline})
     if owners:
-        by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners))
+        by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners, spec.thresholds))
         found = found.model_copy(update={"by_client": by_client})
     if not count and not is_forecast(spec):
         return found
     units = np.asarray(clients) if count else _number_periods(owners or [""] * len(labels))
     kept, intervals = slice(None) if counted is None else counted, {}
     groups = np.repeat(units, math.prod(answers.shape[1:-1])).reshape(answers.shape[:-1])[kept].ravel()
-    for name, score in _make_scorers(spec.kind, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
+    for name, score in _make_scorers(spec, labels[kept], answers[kept]).items() if np.ptp(groups) else ():
         ends = compute_client_interval(score, groups, math.inf if spec.kind == "regression" else 1.0)
         low, high = found.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
@@ -109,7 +109,12 @@ def _number_periods(owners: Sequence[str]) -> Array:
 
 
 def score_clients(
-    kind: Kind, labels: Array, answers: Array, counted: Array | None, owners: Sequence[str]
+    kind: Kind,
+    labels: Array,
+    answers: Array,
+    counted: Array | None,
+    owners: Sequence[str],
+    thresholds: Sequence[float] | None = None,
 ) -> tuple[str, list[ClientResult]]:
     """Return the name of the accuracy or, for numbers, of the mean absolute error, and each client's value of it."""
 
@@ -122,24 +127,24 @@ def score_clients(
         errors = answers.astype(np.float64) - labels.reshape(answers.shape)
         signed = add_up(errors) if answers.shape[-1] == 1 else None
         return MAE, average_by_client(owners, add_up(np.abs(errors).mean(-1)), counts, signed)
-    answered = answers_of(kind, labels, answers)
+    answered = answers_of(kind, labels, answers, thresholds)
     given, raw = answered.given, answered.raw
-    right = ((raw > 0) == given.round()).mean(1) if kind == "multilabel" else given == raw.argmax(1)
+    right = ((raw > 0) == given.round()).mean(1) if kind == "multilabel" else given == answered.decided
     return "accuracy", average_by_client(owners, add_up(right), counts)
 
 
-def _make_scorers(kind: Kind, labels: Array, answers: Array) -> dict[str, Callable[[Array], float]]:
+def _make_scorers(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, Callable[[Array], float]]:
     """Return the functions that compute the usual metrics on a mask of the rows."""
-    if kind == "regression":
+    if spec.kind == "regression":
         errors = (answers.astype(np.float64) - labels.reshape(answers.shape)).reshape(-1, answers.shape[-1])
         sizes, squares = np.abs(errors).mean(1), (errors**2).mean(1)
         return {MAE: lambda rows: sizes[rows].mean(), RMSE: lambda rows: math.sqrt(squares[rows].mean())}
-    answered = answers_of(kind, labels, answers)
-    if kind == "multilabel":
+    answered = answers_of(spec.kind, labels, answers, spec.thresholds)
+    if spec.kind == "multilabel":
         shares = ((answered.raw > 0) == answered.given.round()).mean(1)
         return {"accuracy": lambda rows: shares[rows].mean()}
     truth = answered.given.astype(np.int64)
-    is_right = truth == answered.raw.argmax(1)
+    is_right = truth == answered.decided
 
     def balance(rows: Array) -> float:
         right, true = np.bincount(truth[rows], is_right[rows]), np.bincount(truth[rows])
@@ -158,11 +163,11 @@ def _assess_examples(
         width = answers.shape[-1]
         truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))
         return _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
-    answered = answers_of(spec.kind, labels, answers)
+    answered = answers_of(spec.kind, labels, answers, spec.thresholds)
     names = _name_columns(spec, answered.raw.shape[1])
     if spec.kind == "multilabel":
         return assess_counts(known, spec.kind, names, answered.counts, len(answered.raw))
-    truth, chosen = answered.given.astype(np.int64), answered.raw.argmax(1)
+    truth, chosen = answered.given.astype(np.int64), answered.decided
     counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
     found: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
     if is_one_row_each:

@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
+from edgetrain.common.decisions import decide_classes
 
 Flags = npt.NDArray[np.bool_]
 Counts = npt.NDArray[np.int64]
@@ -23,12 +24,15 @@ class Answers:
     """Labels, and the logits that a model returned for them, [examples, labels].
 
     `given` has each example's class number; or, if several labels may apply, 1 for each label that applies and 0 for the others. With
-    `only_defined`, a metric that would divide by 0 is NaN.
+    `only_defined`, a metric that would divide by 0 is NaN. `thresholds` decide the classes. `choices` are predictions that were made
+    already, and do not follow from these logits.
     """
 
     given: npt.NDArray[Any]
     raw: npt.NDArray[Any]
     only_defined: bool = False
+    thresholds: Sequence[float] | None = None
+    choices: Flags | None = None
 
     @property
     def is_exclusive(self) -> bool:
@@ -53,10 +57,17 @@ class Answers:
         return -np.logaddexp(0, -self.logits)
 
     @cached_property
+    def decided(self) -> npt.NDArray[np.intp]:
+        """Return the number of each example's predicted class."""
+        return decide_classes(self.raw, self.thresholds, are_logits=True)
+
+    @cached_property
     def chosen(self) -> Flags:
-        """Return the predictions: the most likely class, or each label with a probability above one half."""
+        """Return the predictions: the `decided` class, or each label with a probability above one half."""
+        if self.choices is not None:
+            return self.choices
         if self.is_exclusive:
-            return np.asarray(self.raw.argmax(1)[:, None] == np.arange(self.raw.shape[1]))
+            return np.asarray(self.decided[:, None] == np.arange(self.raw.shape[1]))
         return self.raw > 0
 
     @property
@@ -79,7 +90,9 @@ class Answers:
         """Return each counted label of each example as an example with a single label, for micro averages."""
         chances = self.log_chances[:, self.counted]
         logits = chances - np.log1p(-np.minimum(np.exp(chances), 1 - EPSILON**2)) if self.is_exclusive else self.logits
-        return Answers(self.truth[:, self.counted].reshape(-1, 1), logits.reshape(-1, 1), self.only_defined)
+        truth = self.truth[:, self.counted].reshape(-1, 1)
+        choices = None if self.thresholds is None else self.chosen[:, self.counted].reshape(-1, 1)
+        return Answers(truth, logits.reshape(-1, 1), self.only_defined, choices=choices)
 
     def mean(self, values: Sequence[float] | Float64, otherwise: float) -> float:
         """Return the mean of the labels' values. Without any, the metric is undefined."""
@@ -94,7 +107,7 @@ def mean_of(values: Sequence[float] | Float64, otherwise: float, *, only_defined
 def accuracy(answers: Answers) -> float:
     """Return the fraction of correctly classified examples, or of correct labels."""
     if answers.is_exclusive:
-        return float(np.mean(answers.raw.argmax(1) == answers.given))
+        return float(np.mean(answers.decided == answers.given))
     return float(np.mean(answers.chosen == answers.truth))
 
 

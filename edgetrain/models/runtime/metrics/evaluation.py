@@ -162,7 +162,7 @@ def scores_of(
     if spec.kind != "detection":
         known = [name for name in spec.metrics if name not in spec.own_metrics]
         kept = slice(None) if counted is None else counted
-        values = measured(spec.kind, known, labels[kept], answers[kept], only_defined=only_defined)
+        values = measured(spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined)
         values |= {} if measure is None else measure(labels, answers, counted)
         return {name: values[name] for name in spec.metrics if name in values}
     if only_defined and not (labels[..., 0] >= 0).any():

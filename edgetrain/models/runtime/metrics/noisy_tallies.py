@@ -12,10 +12,12 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.models.runtime.metrics.tallies import EXAMPLES, MAX_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
+from edgetrain.models.runtime.metrics.task_metrics import complete_logits
 from edgetrain.models.runtime.training_program import TrainingProgram
 
 #: A variance is counted in this fraction, and each fraction outweighs the rows of all exact tallies.
@@ -41,7 +43,8 @@ def noisy_tally_of(
     spec, right = program.spec, 0
     if len(x):
         answers = program.infer(weights, x).reshape(len(x), -1)
-        chosen = answers[:, 0] > 0 if answers.shape[1] == 1 else answers.argmax(1)
+        with np.errstate(invalid="ignore"):
+            chosen = decide_classes(complete_logits(answers), spec.thresholds, are_logits=True)
         right = int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
     counts = np.array([right, len(x) - right])
     if noise:

@@ -69,7 +69,7 @@ class Sample:
     @cached_property
     def classes(self) -> Answers:
         """Return the answers in the format of the class metrics."""
-        return answers_of(self.spec.kind, self.labels, self.answers)
+        return answers_of(self.spec.kind, self.labels, self.answers, self.spec.thresholds)
 
     @cached_property
     def matches(self) -> dict[int, Matches]:
@@ -82,7 +82,7 @@ class Sample:
             return self._tested.loss
         if metric in self.spec.own_metrics:
             return self._own[metric]
-        return measured(self.spec.kind, [metric], self.labels, self.answers)[metric]
+        return measured(self.spec.kind, [metric], self.labels, self.answers, self.spec.thresholds)[metric]
 
     @cached_property
     def _own(self) -> dict[str, float]:

@@ -28,7 +28,13 @@ def can_measure(kind: Kind, metric: str) -> bool:
 
 
 def measured(
-    kind: Kind, metrics: Iterable[str], labels: Array, answers: Array, *, only_defined: bool = False
+    kind: Kind,
+    metrics: Iterable[str],
+    labels: Array,
+    answers: Array,
+    thresholds: Sequence[float] | None = None,
+    *,
+    only_defined: bool = False,
 ) -> dict[str, float]:
     """Return the value of each metric.
 
@@ -36,7 +42,9 @@ def measured(
     Steps count as examples. For metrics of numbers, classes are converted into probabilities. With `only_defined`, a metric that would
     divide by 0 is left out, and so is such a class in a mean over classes. Otherwise they count as 0, and an AUC as 0.5.
     """
-    answered = None if kind == "regression" else replace(answers_of(kind, labels, answers), only_defined=only_defined)
+    answered = None
+    if kind != "regression":
+        answered = replace(answers_of(kind, labels, answers, thresholds), only_defined=only_defined)
     values = {}
     for name in metrics:
         full = SHORT_METRICS.get(name, name)
@@ -49,7 +57,9 @@ def measured(
     return {name: value for name, value in values.items() if not (only_defined and math.isnan(value))}
 
 
-def accuracy_by_label(kind: Kind, names: Sequence[str], labels: Array, answers: Array) -> dict[str, float]:
+def accuracy_by_label(
+    kind: Kind, names: Sequence[str], labels: Array, answers: Array, thresholds: Sequence[float] | None = None
+) -> dict[str, float]:
     """Return the accuracy for each class or label; an empty mapping if numbers are learned.
 
     For a class it is the fraction of its examples that are classified correctly, for a label the fraction of examples for which it is
@@ -57,7 +67,7 @@ def accuracy_by_label(kind: Kind, names: Sequence[str], labels: Array, answers: 
     """
     if kind == "regression":
         return {}
-    answered = answers_of(kind, labels, answers)
+    answered = answers_of(kind, labels, answers, thresholds)
     right = answered.chosen == answered.truth
     counted = answered.truth if answered.is_exclusive else np.ones_like(answered.truth)
     return {
@@ -70,12 +80,17 @@ def is_single_logit(kind: Kind, classes: int, answers: int) -> bool:
     return kind == "classification" and (classes, answers) == (2, 1)
 
 
-def answers_of(kind: Kind, labels: Array, answers: Array) -> Answers:
+def answers_of(kind: Kind, labels: Array, answers: Array, thresholds: Sequence[float] | None = None) -> Answers:
     """Return labels and logits in the format of the class metrics. A single logit z is equivalent to 0 and z for two classes."""
     rows = _rows(answers, answers.shape[-1])
     if kind == "multilabel":
         return Answers(_rows(labels, answers.shape[-1]), rows)
-    return Answers(labels.reshape(-1), np.hstack([np.zeros_like(rows), rows]) if rows.shape[1] == 1 else rows)
+    return Answers(labels.reshape(-1), complete_logits(rows), thresholds=thresholds)
+
+
+def complete_logits(logits: Array) -> Array:
+    """Return a classifier's logits with one for each class: a single logit z becomes 0 and z."""
+    return np.concatenate([np.zeros_like(logits), logits], -1) if logits.shape[-1] == 1 else logits
 
 
 def numbers_of(labels: Array, answers: Array, answered: Answers | None) -> tuple[Array, Array]:
