@@ -1,11 +1,13 @@
 """The record of how a model that is no detector answers its test examples (docs/runs.md#how-good-a-model-is)."""
 
+from collections.abc import Mapping
 from typing import Annotated, Any, Final, Literal, Self
 
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
 from edgetrain.contracts.omissions import Omissions
+from edgetrain.contracts.probabilities import PROBABILITIES, THRESHOLDS, Miscalibration, Trade
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
 
 #: The key in a manifest's lineage that holds an `Assessment`. Devices of earlier releases would refuse a field of the manifest.
@@ -181,6 +183,17 @@ class Assessment(AnswerResults):
     new_clients: AnswerResults | None = optional(
         "The results of folds of clients, each tested by a model without it. The other fields are then those of known clients."
     )
+    thresholds: dict[str, float] = Field(
+        default={},
+        exclude_if=lambda thresholds: not thresholds,
+        description="The 30 lowest of those that have decided the classes. Missing if the most likely class has won.",
+    )
+    trades: tuple[Trade, ...] = Field(
+        default=(),
+        exclude_if=lambda trades: not trades,
+        description="What other thresholds would find: for one of two classes, or else for the five rarest rare ones.",
+    )
+    miscalibration: Miscalibration | None = optional("Set if the probabilities are clearly off.")
 
     def list_tested_classes(self) -> set[str]:
         """Return the classes that have test examples."""
@@ -191,8 +204,16 @@ class Assessment(AnswerResults):
         return self.model_copy(update={"by_client": self.by_client or by_client})
 
     def to_lineage(self) -> dict[str, Any]:
-        """Return the entry of a version's lineage."""
-        return {ASSESSMENT: self.shortened().model_dump(mode="json", exclude_defaults=True)}
+        """Return the entries of a version's lineage, except for its thresholds, which versions without an assessment also have."""
+        fields = self.shortened().model_dump(mode="json", exclude_defaults=True, exclude={"thresholds"})
+        later = {name: fields.pop(name) for name in ("trades", "miscalibration") if name in fields}
+        return {ASSESSMENT: fields, PROBABILITIES: later} if later else {ASSESSMENT: fields}
+
+    @classmethod
+    def from_lineage(cls, lineage: Mapping[str, Any]) -> Self:
+        """Return the assessment in a lineage that has one."""
+        later = {**lineage.get(PROBABILITIES, {}), "thresholds": lineage.get(THRESHOLDS, {})}
+        return cls.model_validate(lineage[ASSESSMENT] | later)
 
     def shortened(self) -> Self:
         """See `AnswerResults`."""

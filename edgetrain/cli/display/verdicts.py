@@ -36,6 +36,19 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
         console.note(sentence)
 
 
+def note_trades(verdict: "Verdict | None") -> None:
+    """Print what a classifier would find with other thresholds, if that is known."""
+    from edgetrain.models.evaluation.probabilities import TRADE_COLUMNS, list_trade_cells, name_trade
+
+    if verdict is None or verdict.assessment is None:
+        return
+    for trade in verdict.assessment.trades:
+        console.note(f"{shortened(name_trade(trade))}:")
+        for cells in (TRADE_COLUMNS, *list_trade_cells(trade)):
+            aligned = (cell.rjust(max(len(title), 7)) for cell, title in zip(cells, TRADE_COLUMNS, strict=True))
+            console.note("  " + "  ".join(aligned).rstrip())
+
+
 def show_evaluation(evaluation: "Evaluation") -> None:
     """Print the results of a version that was measured without training, and their verdict."""
     from edgetrain.common.text.figures import counted
@@ -47,6 +60,7 @@ def show_evaluation(evaluation: "Evaluation") -> None:
     for client in evaluation.clients:
         console.result(f"  {client.client}: {scores.listed(client.metrics, None, ())}")
     note_verdict(evaluation.verdict, by_class=True)
+    note_trades(evaluation.verdict)
     if not evaluation.clients and (found := evaluation.verdict.by_client) is not None:
         console.note(f"The weakest of {found.clients:,} clients:")
         for one in found.weakest[:MAX_CLIENTS]:

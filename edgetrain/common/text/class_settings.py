@@ -3,15 +3,13 @@
 import math
 from collections.abc import Mapping, Sequence
 from numbers import Real
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 
 from edgetrain.common.text.classes import Classes
+from edgetrain.contracts.probabilities import THRESHOLD_DIGITS
 from edgetrain.errors import TaskInvalid
-
-#: Significant digits of a threshold that is computed, so that 1 - 0.7 is 0.3.
-THRESHOLD_DIGITS: Final = 12
 
 
 def number_classes(setting: str, given: Any, labels: Sequence[str], expected: str) -> dict[int, Any]:

@@ -29,6 +29,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.assessment import ASSESSMENT
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
+from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS
 from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
@@ -41,9 +42,10 @@ PUBLISHED: Final = frozenset(
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
     | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # which is the default in a private run
+    | {THRESHOLDS, TASK_THRESHOLDS}  # the task's, or an operator's
 )
 #: Files, and entries of a lineage, that are measured on the test set, and that a private run has only if that is public.
-PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, keys.REFERENCE_FILE})
+PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, keys.REFERENCE_FILE})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.

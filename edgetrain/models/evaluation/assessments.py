@@ -9,14 +9,14 @@ from edgetrain.common.text.names import listed
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
+from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
+from edgetrain.models.evaluation.probabilities import write_thresholds_line
 
 #: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
-#: A class is rare with fewer than this share of the commonest class's examples.
-RARE: Final = 0.25
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
 #: With so many test examples, a model of numbers is poor if its confidence interval includes the constant answer's error.
@@ -215,5 +215,5 @@ def _advise(found: AnswerResults, judged: str, remedy: str, naive: NaiveComparis
     missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
     usual = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
     if missed and max(missed) < RARE * usual:
-        return f"Give the rare classes more weight with the task's `class_weight`, or try {remedy}."
+        return f"Give the rare classes lower thresholds, as by `{write_thresholds_line(found)}` in the task's file, or try {remedy}."
     return f"Try {remedy}, and check that the labels are right, and that the inputs say something about them."

@@ -9,6 +9,7 @@ from edgetrain.contracts import Manifest, MetricSpread, metric_of
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
+from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.verdicts import Verdict
@@ -19,6 +20,7 @@ from edgetrain.models.evaluation.omissions import (
     list_omission_caveats,
     list_omission_remarks,
 )
+from edgetrain.models.evaluation.probabilities import list_threshold_remarks, warn_of_miscalibration
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
 #: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
@@ -43,11 +45,12 @@ def verdict_of(
     deviation: float | None = None,
     learner: str | None = None,
     task: str = "TASK",
+    thresholds: Mapping[str, float] | None = None,
 ) -> Verdict | None:
     """Return the verdict on a model; without `quality`, as far as its metrics show it. None: it was not measured.
 
     `deviation` is that of the noise which sites have added to the metrics. `learner` is the name of the one that has trained it.
-    `task` is named in the advice on what devices or sites have left out.
+    `task` is named in the advice on what devices or sites have left out. A classifier without `quality` may have `thresholds`.
     """
     remedy = PRIVATE_REMEDY if is_private else _name_remedy(learner, "rounds" if is_federated else "epochs")
     if isinstance(quality, Assessment):
@@ -58,12 +61,15 @@ def verdict_of(
         verdict = judge_metrics(metrics, deviation, remedy, is_private=is_private or deviation is not None)
     else:
         return None
-    verdict = lead_with_lacking_classes(verdict, quality, task)
+    verdict = warn_of_miscalibration(lead_with_lacking_classes(verdict, quality, task), is_private=is_private)
     if not is_private:  # otherwise noise is the likelier cause
         verdict = verdict.model_copy(update={"remarks": suggest_stronger_model(quality)})
     elif verdict.advice is not None:
         verdict = verdict.model_copy(update={"advice": f"{verdict.advice} {SPENDS_MORE}"})
     remarks = (*list_omission_remarks(quality, task, is_noisy=deviation is not None), *verdict.remarks)
+    if verdict.assessment is not None:
+        thresholds = verdict.assessment.thresholds
+    remarks += list_threshold_remarks(thresholds or {}, verdict.assessment)
     verdict = verdict.model_copy(update={"remarks": remarks})
     if quality is None:
         return verdict
@@ -94,7 +100,7 @@ def read_quality_of(manifest: Manifest) -> ModelResults | None:
     """Return the results that a version's lineage has."""
     lineage = manifest.lineage
     if ASSESSMENT in lineage:
-        return Assessment.model_validate(lineage[ASSESSMENT])
+        return Assessment.from_lineage(lineage)
     return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
 
 
@@ -120,6 +126,7 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
         deviation=lineage.get(METRICS_DEVIATION),
         learner=lineage.get("learner"),
         task=manifest.task,
+        thresholds=lineage.get(THRESHOLDS),
     )
 
 

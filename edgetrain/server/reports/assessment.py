@@ -6,7 +6,9 @@ from typing import Final
 from edgetrain.common.text.figures import NO_BREAK, format_percent
 from edgetrain.contracts.assessment import AnswerResults, Assessment, PlottedAnswers, Timeline, WorstExample
 from edgetrain.contracts.metrics import MAE, RMSE
+from edgetrain.contracts.probabilities import Trade
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.models.evaluation.probabilities import TRADE_COLUMNS, list_trade_cells, name_trade
 from edgetrain.server.reports import numbers, seen_images
 from edgetrain.server.reports.charts import Chart, Line, draw, draw_answers
 from edgetrain.server.reports.markup import Markup, element, table
@@ -19,13 +21,15 @@ MAX_ROWS: Final = 250
 
 def assessment_tables(found: Assessment) -> list[Markup]:
     """Build the tables and plots of a model's results. Those for new clients come first."""
+    trades = [*map(_tabulate_trade, found.trades)]
     if found.new_clients is None:
-        return _build_tables(found, found.plotted, found.timeline)
+        return [*_build_tables(found, found.plotted, found.timeline), *trades]
     return [
         element("h3", "New clients"),
         *_build_tables(found.new_clients, {}),
         element("h3", "Known clients"),
         *_build_tables(found, found.plotted),
+        *trades,
     ]
 
 
@@ -123,6 +127,15 @@ def _tabulate_classes(found: AnswerResults) -> Markup:
     ]
     caption = "Results by class, the weakest first" + shown_of(len(found.classes), MAX_ROWS)
     return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
+
+
+def _tabulate_trade(trade: Trade) -> Markup:
+    rows = [
+        [element("strong", cell) if row.is_current else cell for cell in cells]
+        for row, cells in zip(trade.rows, list_trade_cells(trade, space=NO_BREAK), strict=True)
+    ]
+    columns = [*TRADE_COLUMNS[:-1], "in use"]
+    return element("div", table(name_trade(trade), columns, rows, numbers=range(1, 4)), class_="trade")
 
 
 def _tabulate_confusion(found: AnswerResults) -> Markup:

@@ -189,7 +189,7 @@ def _record_final_quality(
         assessment = add_caveats(assessment, list_caveats(stores, run))
         assessment = add_new_clients(stores, sessions, program, run, last, assessment, began)
     elif assessment is not None and run.is_protected:
-        assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
+        assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by", "thresholds"}))
     if assessment is not None:
         assessment = assessment.with_client_results(rank_evaluations(last.clients or (reported or last).clients))
         shown = assessment

@@ -24,9 +24,13 @@ from edgetrain.contracts.assessment import (
 )
 from edgetrain.contracts.columns import has_dates
 from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE, main_metric
+from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
+from edgetrain.limits import NEVER_LOGIT
+from edgetrain.models.runtime.metrics.calibration import find_miscalibration
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
+from edgetrain.models.runtime.metrics.trades import count_trades
 
 Interval = tuple[float, float]
 #: With fewer test examples, chance can explain that a class is never given.
@@ -62,7 +66,12 @@ def assess_metrics(
     image_model = spec.model if has_images else None
     is_dated = spec.kind == "regression" and has_dates(spec.preprocessing.get(TABLE_COLUMNS))
     return Assessment(
-        metric=metric, examples=examples, intervals=intervals, image_model=image_model, has_dates=is_dated
+        metric=metric,
+        examples=examples,
+        intervals=intervals,
+        image_model=image_model,
+        has_dates=is_dated,
+        thresholds=name_thresholds(spec.labels, spec.thresholds),
     )
 
 
@@ -86,6 +95,8 @@ def assess_answers(
         naive = score_naive_answers(spec, found.metric, compute_naive_answers(spec, x), labels)
         timeline = _make_timeline(spec, x, labels, answers, owners)
         found = found.model_copy(update={"naive": naive, "timeline": timeline})
+    if spec.kind == "classification":
+        found = _assess_probabilities(found, spec, labels, answers, counted, clients)
     if owners:
         by_client = rank_clients(*score_clients(spec.kind, labels, answers, counted, owners, spec.thresholds))
         found = found.model_copy(update={"by_client": by_client})
@@ -99,6 +110,23 @@ def assess_answers(
         low, high = found.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
     return found.model_copy(update={"clients": count or found.clients, "intervals": intervals})
+
+
+def _assess_probabilities(
+    found: Assessment, spec: TaskSpec, labels: Array, answers: Array, counted: Array | None, clients: Sequence[int]
+) -> Assessment:
+    """Add what other thresholds would find, and whether the probabilities are clearly off. An example's steps are too alike for that."""
+    has_steps = counted is not None or answers.ndim > 2
+    if has_steps and spec.thresholds is None:
+        return found
+    kept = slice(None) if counted is None else counted
+    answered = answers_of(spec.kind, labels[kept], answers[kept])
+    # A model that lacks a class of the examples gives it no probability.
+    if answered.raw.shape[1] != len(spec.labels) or (answered.raw.max(0) <= NEVER_LOGIT).any():
+        return found
+    truth = answered.given.astype(np.int64)
+    fault = None if has_steps else find_miscalibration(spec, truth, np.exp(answered.log_chances), clients)
+    return found.model_copy(update={"trades": count_trades(spec, truth, answered.raw), "miscalibration": fault})
 
 
 def _number_periods(owners: Sequence[str]) -> Array:

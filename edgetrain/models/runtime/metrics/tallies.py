@@ -26,6 +26,7 @@ from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.findings import findings_of
 from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_counts, assess_errors, assess_metrics
+from edgetrain.models.runtime.metrics.calibration import find_shifted_class
 from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tally_parts import (
@@ -36,11 +37,13 @@ from edgetrain.models.runtime.metrics.tally_parts import (
     constant_recipe,
     counted_mean,
     errors_in,
+    list_rank_logits,
     make_naive_part,
     read_naive_errors,
     recipe_of,
     score_counts_of,
 )
+from edgetrain.models.runtime.metrics.trades import estimate_trades
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 
@@ -248,10 +251,25 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     if "naive" in sums:
         known = known.model_copy(update={"naive": read_naive_errors(name_naive_forecasts(spec), sums["naive"], rows)})
     if "labels" in sums and spec.labels:
-        return assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
+        found = assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
+        return _assess_histograms(found, spec, sums, rows) if spec.kind == "classification" else found
     if "moments" in sums and spec.kind == "regression" and spec.labels:
         return assess_errors(known, dict(zip(spec.labels, errors_in(sums["moments"], rows), strict=True)))
     return known
+
+
+def _assess_histograms(found: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
+    """Add what a classifier's histograms of scores show, if its metrics need some: a shifted class, and the trade of two classes."""
+    is_binary = len(spec.labels) == 2
+    ranks = sums.get("ranks", sums.get("pooled ranks") if is_binary else None)
+    if ranks is None or (spec.steps and spec.thresholds is None):
+        return found
+    histograms = ranks.reshape(len(spec.labels) - is_binary, 2, -1)
+    logits = list_rank_logits(histograms.shape[-1])
+    expected = histograms.sum(1) @ (1 / (1 + np.exp(-logits)))
+    fault = None if spec.steps else find_shifted_class(spec, expected, histograms[:, 0].sum(1), rows)
+    trades = estimate_trades(spec, sums["labels"].reshape(3, -1), histograms[0], logits) if is_binary else ()
+    return found.model_copy(update={"trades": trades, "miscalibration": fault})
 
 
 def assess_client_tallies(spec: TaskSpec, tallies: Mapping[str, Tally]) -> Assessment:

@@ -308,6 +308,11 @@ def _count_ranks(answers: Answers, bins: int) -> Counts:
     return np.bincount((histograms * bins + places).reshape(-1), minlength=2 * chances.shape[1] * bins)
 
 
+def list_rank_logits(bins: int) -> Array:
+    """Return the logit in the middle of each bin of a histogram of scores."""
+    return np.asarray(np.sinh(math.asinh(LOGIT) * (1 - (2 * np.arange(bins) + 1) / bins)))
+
+
 def _auc(labels: int, sums: Counts, _: int, only_defined: bool) -> float:
     """Return the AUC; the examples in a bin count as having equal scores."""
     areas = [

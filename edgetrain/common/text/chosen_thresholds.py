@@ -1,0 +1,84 @@
+"""Read the thresholds that an operator types for a classifier, as in `--threshold fails=10%`."""
+
+import math
+import re
+from collections.abc import Mapping, Sequence
+from numbers import Real
+from typing import Any, Final
+
+from edgetrain.common.text.class_settings import number_classes, parse_thresholds
+from edgetrain.contracts.probabilities import normalize_thresholds
+from edgetrain.errors import TaskInvalid, UsageError
+
+NUMBER: Final = re.compile(r"(?P<digits>[-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\s*(?P<percent>%)?", re.IGNORECASE)
+#: Between two classes in one text. A decimal comma is followed by another separator before the next `=`.
+SEPARATOR: Final = re.compile(r"(?<=[\d%])\s*[,;](?=[^,;]+=)")
+EXPECTED: Final = "a class with a probability, such as fails=0.1 or fails=10%"
+
+
+def read_chosen_thresholds(given: Any, labels: Sequence[str], rare: str | None) -> dict[str, float]:
+    """Return the thresholds that are `given`, by the names in `labels`.
+
+    They are a mapping by class, a text such as `fails=0.1`, or several texts. A number alone is for the `rare` one of two classes.
+
+    Raises:
+        UsageError: a class or a number is invalid, or a number lacks its class.
+    """
+    pairs: list[tuple[Any, Any]] = []
+    if isinstance(given, Mapping):
+        pairs += given.items()
+    else:
+        for one in given if isinstance(given, list | tuple) else [given]:
+            pairs += _split_pairs(one, labels)
+    if not pairs:
+        raise UsageError(f"no threshold is given: expected {EXPECTED}")
+    stated: dict[Any, float] = {}
+    for label, value in pairs:
+        name = _name_class_of(value, labels, rare) if label is None else label
+        if name in stated:
+            raise UsageError(f"the class {name!r} has two thresholds: expected one")
+        stated[name] = _parse_probability(value)
+    try:
+        parse_thresholds(stated, labels)
+        return {labels[at]: value for at, value in number_classes("thresholds", stated, labels, EXPECTED).items()}
+    except TaskInvalid as error:
+        raise UsageError(str(error)) from error
+
+
+def replace_thresholds(
+    labels: Sequence[str], current: Sequence[float] | None, chosen: Mapping[str, float]
+) -> tuple[float, ...]:
+    """Return every class's threshold. Those that are not `chosen` share the rest of 1 in the proportions of their `current` ones."""
+    before = dict(zip(labels, normalize_thresholds(current, len(labels)), strict=True))
+    others = math.fsum(value for label, value in before.items() if label not in chosen)
+    rest = 1 - math.fsum(chosen.values())
+    after = [chosen[label] if label in chosen else value * rest / others for label, value in before.items()]
+    return normalize_thresholds(after, len(labels))
+
+
+def _split_pairs(given: Any, labels: Sequence[str]) -> list[tuple[str | None, Any]]:
+    """Return the classes and the numbers in a text. A class's name may have `=` or a comma itself."""
+    if not isinstance(given, str):
+        return [(None, given)]
+    parts = [given] if given.rpartition("=")[0].strip() in labels else SEPARATOR.split(given)
+    pairs = [part.rpartition("=") for part in parts]
+    return [(name.strip() if equals else None, value) for name, equals, value in pairs]
+
+
+def _name_class_of(value: Any, labels: Sequence[str], rare: str | None) -> str:
+    """Return the class that a number alone is meant for."""
+    _parse_probability(value)
+    if len(labels) == 2 and rare is not None:
+        return rare
+    why = "the model has no thresholds that show which is rare" if len(labels) == 2 else f"there are {len(labels)}"
+    raise UsageError(f"the threshold {value} names no class, and {why}: expected a class, as in {labels[-1]}={value}")
+
+
+def _parse_probability(value: Any) -> float:
+    if isinstance(value, Real) and not isinstance(value, bool):
+        return float(value)
+    found = NUMBER.fullmatch(value.strip()) if isinstance(value, str) else None
+    if found is None:
+        raise UsageError(f"the threshold {value!r} is not a number: expected {EXPECTED}")
+    number = float(found["digits"].replace(",", "."))
+    return float(f"{number / 100:.12g}") if found["percent"] else number

@@ -1,0 +1,72 @@
+"""The records of a classifier's thresholds, of what other ones would find, and of probabilities that are clearly off (ADR 53)."""
+
+import math
+from collections.abc import Sequence
+from typing import Annotated, Final
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, optional
+
+#: The entry of a version's lineage with its thresholds by class (`name_thresholds`).
+THRESHOLDS: Final = "thresholds"
+#: The entry that a version has only if an operator has chosen its thresholds: those that the task had then.
+TASK_THRESHOLDS: Final = "task_thresholds"
+#: The entry with the version from which only the thresholds differ, and that with the run which has measured the new ones.
+WEIGHTS_OF: Final = "weights_of"
+MEASURED_IN: Final = "measured_in"
+#: The entry with the data set whose test set has given the metrics, if that is not the one that was trained on.
+TEST_DATASET: Final = "test_dataset_id"
+#: The entry with the `trades` and the `miscalibration` of a version's assessment. Earlier releases would refuse them in that.
+PROBABILITIES: Final = "probabilities"
+#: A class is rare with fewer than this share of the commonest class's examples.
+RARE: Final = 0.25
+#: The most thresholds in a lineage, which every device downloads.
+MAX_NAMED_THRESHOLDS: Final = 30
+#: Significant digits of a threshold that is computed, so that 1 - 0.7 is 0.3.
+THRESHOLD_DIGITS: Final = 12
+
+Probability = Annotated[float, Field(gt=0, lt=1)]
+
+
+class TradeRow(Contract):
+    """What a classifier answers if a class has this threshold."""
+
+    threshold: Probability
+    found: int = Field(ge=0, description="The test examples of the class that get it.")
+    false_alarms: int = Field(ge=0, description="The other test examples that get it.")
+    precision: float | None = Field(description="The share of these answers that are right; null if there are none.")
+    is_current: bool = Field(description="True for the threshold with which the model was measured.")
+
+
+class Trade(Contract):
+    """How the finds and the false alarms of one class change with its threshold. The other classes keep their proportions."""
+
+    label: str
+    examples: int = Field(ge=1, description="Its test examples.")
+    rows: tuple[TradeRow, ...] = Field(description="By rising threshold.")
+    is_estimate: bool = Field(description="True if all rows but the current one come from the clients' histograms.")
+
+
+class Miscalibration(Contract):
+    """A mean probability that clearly differs from the share of the test examples that it predicts."""
+
+    label: str | None = optional("The class. Missing for the probability of the most likely class, whichever that is.")
+    mean_probability: float
+    share: float
+    has_class_weight: bool = Field(description="True if the task weights its classes, which shifts probabilities.")
+
+
+def normalize_thresholds(thresholds: Sequence[float] | None, classes: int) -> tuple[float, ...]:
+    """Return thresholds that add up to 1 and decide as the given ones do. Without any, all `classes` get the same."""
+    values = thresholds or [1.0] * classes
+    total = math.fsum(values)
+    return tuple(float(f"{value / total:.{THRESHOLD_DIGITS}g}") for value in values)
+
+
+def name_thresholds(labels: Sequence[str], thresholds: Sequence[float] | None) -> dict[str, float]:
+    """Return the lowest thresholds by class, from the lowest on, as parts of 1. Empty if the most likely class is predicted."""
+    if thresholds is None or len(set(thresholds)) == 1:
+        return {}
+    named = zip(labels, normalize_thresholds(thresholds, len(labels)), strict=True)
+    return dict(sorted(named, key=lambda pair: pair[1])[:MAX_NAMED_THRESHOLDS])

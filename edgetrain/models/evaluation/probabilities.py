@@ -1,0 +1,122 @@
+"""Say in words which thresholds a classifier uses, what others would find, and what to do if its probabilities are clearly off."""
+
+import json
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.common.text.figures import format_percent
+from edgetrain.contracts.assessment import AnswerResults, Assessment
+from edgetrain.contracts.probabilities import RARE, Miscalibration, Trade
+from edgetrain.contracts.verdicts import Verdict
+
+#: The most classes whose thresholds a sentence names.
+MAX_NAMED_CLASSES: Final = 4
+TRADE_COLUMNS: Final = ("threshold", "finds", "false alarms", "precision", "")
+NEXT_STEP: Final = (
+    "For more finds or fewer false alarms, try another with `--threshold`, "
+    "and publish it with `edgetrain models choose-thresholds`."
+)
+
+
+def format_threshold(threshold: float) -> str:
+    """Format a threshold with three digits, or with as many as show that it is below 1."""
+    return f"{threshold:.3g}" if threshold < 0.999 else f"{threshold:.6g}"
+
+
+def describe_thresholds(thresholds: Mapping[str, float]) -> str:
+    """Return the sentence that says how a model with these thresholds, the lowest first, chooses its class."""
+    label, lowest = next(iter(thresholds.items()))
+    if len(thresholds) == 2:
+        return f'It answers "{label}" from a probability of {format_threshold(lowest)} on.'
+    named = [f'{format_threshold(value)} for "{name}"' for name, value in thresholds.items()]
+    ending = ", and no lower ones for the others" if len(named) > MAX_NAMED_CLASSES else ""
+    return (
+        "It answers the class with the largest probability divided by its threshold: "
+        f"{', '.join(named[:MAX_NAMED_CLASSES])}{ending}."
+    )
+
+
+def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | None) -> tuple[str, ...]:
+    """Return what a verdict says about a model's thresholds; nothing if it answers the most likely class."""
+    if not thresholds:
+        return ()
+    remarks = [f"{describe_thresholds(thresholds)} {NEXT_STEP}"]
+    if found is not None and found.classes and not found.trades and found.tested_by in ("sites", "devices"):
+        remarks.append(
+            f"The counts of the {found.tested_by} give no table of other thresholds, which needs two classes, the metric `auc` and enough "
+            f"examples. They measure another threshold if `edgetrain evaluate` names it, and the {found.tested_by}."
+        )
+    return tuple(remarks)
+
+
+def name_trade(trade: Trade) -> str:
+    """Return the title of a class's table."""
+    title = f'Thresholds for "{trade.label}", which has {trade.examples:,} of the test examples'
+    return f"{title} (estimated from histograms)" if trade.is_estimate else title
+
+
+def list_trade_cells(trade: Trade, *, space: str = " ") -> list[list[str]]:
+    """Return the rows of a class's table, for the `TRADE_COLUMNS`. `space` comes before a per cent sign."""
+    return [
+        [
+            format_threshold(row.threshold),
+            f"{row.found:,}",
+            f"{row.false_alarms:,}",
+            "-" if row.precision is None else format_percent(row.precision, space=space),
+            "current" if row.is_current else "",
+        ]
+        for row in trade.rows
+    ]
+
+
+def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
+    """Return the verdict with a warning and its remedy, if the probabilities are clearly off.
+
+    A poor model has to learn first, so it gets none, unless its task is the cause.
+    """
+    found = verdict.assessment
+    if found is None or (fault := found.miscalibration) is None or (verdict.is_poor and not fault.has_class_weight):
+        return verdict
+    warnings = verdict.warning, _describe_miscalibration(fault)
+    remedies = verdict.advice, _advise_on_miscalibration(fault, found, is_private=is_private)
+    return verdict.model_copy(
+        update={"warning": " ".join(filter(None, warnings)), "advice": " ".join(filter(None, remedies))}
+    )
+
+
+def _describe_miscalibration(fault: Miscalibration) -> str:
+    mean, share = format_percent(fault.mean_probability, None), format_percent(fault.share, None)
+    if fault.label is None:
+        return (
+            f"Warning: this model is overconfident: it gives its most likely class a mean probability of {mean}, "
+            f"but that class is right for {share} of the test examples."
+        )
+    direction = "high" if fault.mean_probability > fault.share else "low"
+    return (
+        f'Warning: its probabilities of "{fault.label}" are too {direction}: their mean is {mean}, '
+        f"but {share} of the test examples have that class."
+    )
+
+
+def _advise_on_miscalibration(fault: Miscalibration, found: Assessment, *, is_private: bool) -> str:
+    if fault.has_class_weight:
+        return (
+            f"The task's `class_weight` shifts them. Replace it with `{write_thresholds_line(found)}`, "
+            "which finds the rare classes with true probabilities, and train again."
+        )
+    if is_private:
+        return "Clipping and noise distort probabilities, so use them only to rank examples."
+    if fault.label is None:
+        return "It has probably learned its training examples too closely: train for a shorter time, or with more examples."
+    return "Either the class is rarer or commoner here than in the training data, or the model needs a longer training."
+
+
+def write_thresholds_line(found: AnswerResults) -> str:
+    """Return the line of a task's file that gives each rare class its share of the test examples as its threshold."""
+    sizes = {name: counts.examples for name, counts in found.classes.items() if counts.examples}
+    total = max(found.examples, sum(sizes.values()))
+    rarest_first = sorted(sizes, key=sizes.__getitem__)
+    rare = [name for name in rarest_first if sizes[name] < RARE * max(sizes.values())] or rarest_first[:1]
+    shares = {name: float(f"{sizes[name] / total:.2g}") for name in rare}
+    # A backtick would end the code in the sentence.
+    return "thresholds = " + json.dumps(shares, ensure_ascii=False).replace("`", "\\x60")

@@ -1,0 +1,113 @@
+"""Count what a classifier would find with other thresholds for its rare classes (ADR 53)."""
+
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import decide_classes
+from edgetrain.common.text.chosen_thresholds import replace_thresholds
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.probabilities import RARE, Trade, TradeRow, normalize_thresholds
+from edgetrain.federated.small_groups import select_cuts
+
+_LOW: Final = (0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3)
+ROUND_THRESHOLDS: Final = (*_LOW, 0.5, *(round(1 - low, 4) for low in reversed(_LOW)))
+#: The most rows of a table, and the most classes that get one.
+MAX_ROWS: Final = 8
+MAX_TRADES: Final = 5
+
+#: Returns the finds and the false alarms of a class at a threshold.
+CountAt = Callable[[float], tuple[int, int]]
+
+
+def count_trades(spec: TaskSpec, truth: Array, logits: Array) -> tuple[Trade, ...]:
+    """Return the tables for examples with these classes and logits [examples, classes]."""
+    current = normalize_thresholds(spec.thresholds, len(spec.labels))
+    sizes = np.bincount(truth, minlength=len(current))
+
+    def count_at(label: int, threshold: float) -> tuple[int, int]:
+        thresholds = spec.thresholds
+        if threshold != current[label]:
+            thresholds = replace_thresholds(spec.labels, current, {spec.labels[label]: threshold})
+        truths = truth[decide_classes(logits, thresholds, are_logits=True) == label]
+        found = int(np.count_nonzero(truths == label))
+        return found, len(truths) - found
+
+    trades = (
+        _tabulate(spec.labels[label], int(sizes[label]), len(truth), current[label], partial(count_at, label))
+        for label in _list_rare_classes(current, sizes.tolist())
+    )
+    return tuple(trade for trade in trades if trade is not None)
+
+
+def estimate_trades(spec: TaskSpec, counts: Array, histograms: Array, logits: Array) -> tuple[Trade, ...]:
+    """Return the table of two classes from the clients' counts.
+
+    `counts` has each class's right answers, examples and answers, [3, 2]. `histograms` has the second class's examples and the others,
+    [2, bins], in bins with these `logits` of the second class.
+    """
+    current = normalize_thresholds(spec.thresholds, 2)
+    right, sizes, answers = counts.tolist()
+    # Clients report their counts, which may contradict one another.
+    is_consistent = histograms.sum(1).tolist() == sizes[::-1] and all(
+        0 <= right[at] <= min(sizes[at], answers[at]) for at in range(2)
+    )
+    rare = _list_rare_classes(current, sizes)
+    if not is_consistent or not rare:
+        return ()
+    (label,) = rare
+    own, others = histograms if label else histograms[::-1]
+    own_logits = logits if label else -logits
+
+    def count_at(threshold: float) -> tuple[int, int]:
+        if threshold == current[label]:
+            return right[label], answers[label] - right[label]
+        is_given = own_logits >= math.log(threshold / (1 - threshold))
+        return int(own[is_given].sum()), int(others[is_given].sum())
+
+    trade = _tabulate(spec.labels[label], sizes[label], sum(sizes), current[label], count_at)
+    return () if trade is None else (trade.model_copy(update={"is_estimate": True}),)
+
+
+def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> list[int]:
+    """Return the classes with test examples that get a table, the rarest first. Of two classes, one always does."""
+    rarest_first = sorted(range(len(sizes)), key=lambda at: (thresholds[at], sizes[at], -at))
+    if len(sizes) == 2:
+        rare = rarest_first[:1]
+    else:
+        largest, highest = max(sizes), max(thresholds)
+        rare = [at for at in rarest_first if sizes[at] < RARE * largest or thresholds[at] < RARE * highest]
+    return [at for at in rare if sizes[at] > 0][:MAX_TRADES]
+
+
+def _tabulate(label: str, examples: int, total: int, current: float, count_at: CountAt) -> Trade | None:
+    """Return a class's table for the round thresholds that are nearest to the `current` one; None if it would have no other row.
+
+    Two rows differ by a whole group of the `total` examples, so that the table does not show the probability of a single one.
+    """
+    nearest = sorted(ROUND_THRESHOLDS, key=lambda one: abs(math.log(one / (1 - one) * (1 - current) / current)))
+    others = [one for one in nearest if one != current][: 2 * MAX_ROWS]
+    counts = {one: count_at(one) for one in (current, *others)}
+    below = [total - sum(counts[one]) for one in others]
+    kept = select_cuts(below, total, limits.MIN_GROUP, [total - sum(counts[current])])[: MAX_ROWS - 1]
+    if not kept:
+        return None
+    rows = []
+    for threshold in sorted([current, *(others[at] for at in kept)]):
+        found, false_alarms = counts[threshold]
+        answers = found + false_alarms
+        rows.append(
+            TradeRow(
+                threshold=threshold,
+                found=found,
+                false_alarms=false_alarms,
+                precision=found / answers if answers else None,
+                is_current=threshold == current,
+            )
+        )
+    return Trade(label=label, examples=examples, rows=tuple(rows), is_estimate=False)
