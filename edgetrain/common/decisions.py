@@ -29,3 +29,13 @@ def decide_classes(
 def divide_by_thresholds(probabilities: Float64, thresholds: Sequence[float] | None) -> Float64:
     """Return the numbers that the decision compares: each class's probability / threshold, or the probabilities themselves."""
     return probabilities if thresholds is None else probabilities / np.asarray(thresholds)
+
+
+def move_thresholds(
+    thresholds: Sequence[float] | None, places: Sequence[int | None], width: int
+) -> tuple[float, ...] | None:
+    """Return a model's thresholds for `width` classes, of which its own are at `places`. It never gives the others, so theirs are moot."""
+    if thresholds is None:
+        return None
+    by_place = dict(zip(places, thresholds, strict=True))
+    return tuple(by_place.get(place, max(thresholds)) for place in range(width))

@@ -15,7 +15,7 @@ from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.privacy.uses import RunOrigins
 from edgetrain.contracts.run_input import RunInput
 from edgetrain.contracts.sites.run_needs import SiteNeeds
-from edgetrain.contracts.tasks import Carried
+from edgetrain.contracts.tasks import Carried, Thresholds
 from edgetrain.contracts.trainers import TrainerSettings
 from edgetrain.contracts.training_settings import ClientSettings, RunDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
@@ -134,6 +134,9 @@ class RunRecord(Contract):
         "Without rounds: the result with which the measured version was published."
     )
     measured_as: MeasuredAs | None = optional()
+    thresholds: Thresholds | None = optional(
+        "Without rounds: the version's thresholds, if the program has others. Equal ones mean that it has none."
+    )
     #: Empty if the run begins with the bytes of its base version, or has none.
     carried: Carried = ()
     #: True if half of the test set chooses the best round, and the other half gives the metrics.

@@ -11,6 +11,7 @@ from edgetrain.contracts.privacy.masks import Masks
 from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.rounds import NumberFormat
 from edgetrain.contracts.run_input import UpdateFormatName
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.contracts.training_settings import ClientSettings, NormStatistics
 
 
@@ -51,6 +52,9 @@ class RoundTerms(Contract):
     seed: int = Field(description="Seed for the order of the examples, and for stochastic rounding.")
     trainer: Sha256 | None = optional("If the program is the task's own Python code: its hash (docs/own_trainer.md).")
     learner: LearnerSpec | None = optional("If set, send this learner's sums, and ignore `settings`.")
+    thresholds: Thresholds | None = optional(
+        "When a version is measured: its thresholds, in place of those in `task.json`. Equal ones mean that it has none."
+    )
 
     def terms(self) -> dict[str, Any]:
         """Return the fields of `RoundTerms`, for a message that includes them."""

@@ -296,6 +296,8 @@ class OpenRound(RoundTerms):
     files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
     strategy: StoredFile | None = optional()
     program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
+    #: Set if the model's classes follow thresholds. Only a round that does nothing but measure requires that feature.
+    has_thresholds: bool = Field(default=False, exclude_if=lambda has: not has)
     #: Of a private run: the most rounds that one client may take part in.
     device_rounds: int | None = optional()
     measuring: Measuring | None = optional()

@@ -151,7 +151,8 @@ def measure_version(
 
         def measure_with(classes: Mapping[str, int | None] | None) -> Measured:
             clients, owners = index.test_row_clients, index.test_row_owners
-            return measure(folder, test_spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
+            spec = test_spec.with_thresholds(model_spec.thresholds)
+            return measure(folder, spec, inputs, y, clients, classes, owners, deadline, stored_x=x)
 
         try:
             measured = measure_by_names(measure_with, version.version, model_spec, test_spec)

@@ -44,6 +44,7 @@ from edgetrain.contracts.tickets import TicketId
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
 from edgetrain.federated.fleet.purposes import Purpose
 from edgetrain.federated.fleet.software import (
+    APPLIES_THRESHOLDS,
     AVERAGES_BOXES,
     INPUT_KINDS,
     READS_TEXT,
@@ -54,7 +55,7 @@ from edgetrain.federated.fleet.software import (
 )
 from edgetrain.federated.fleet.tokens import new_token
 from edgetrain.federated.headers import ByteSource, MemorySource
-from edgetrain.federated.protocol.features import CODE, FEATURES, FEATURES_HEADER, METRICS, OMISSIONS
+from edgetrain.federated.protocol.features import CODE, FEATURES, FEATURES_HEADER, METRICS, OMISSIONS, THRESHOLDS
 from edgetrain.inputs.registry import KINDS
 
 Reply = TypeVar("Reply", bound=Contract)
@@ -241,7 +242,7 @@ class DeviceApi:
     def site_work(self, run_id: str | None) -> SiteTicket | None:
         """Return the site's work in a run, or its oldest work, or None. Raises `WorkUnknown`, and the errors of `model`."""
         path = "/device/site/work" + (f"?{urlencode({'run': run_id})}" if run_id else "")
-        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: OMISSIONS}))
+        reply = _require_success(self._call("GET", path, None, {FEATURES_HEADER: f"{OMISSIONS},{THRESHOLDS}"}))
         if reply.status == 204:
             return None
         try:
@@ -369,6 +370,7 @@ def _describe_runtimes() -> dict[str, str]:
         | RUNS_LEARNERS
         | READS_TEXT
         | AVERAGES_BOXES
+        | APPLIES_THRESHOLDS
         | kinds
         | (RUNS_ONNX if find_spec("onnxruntime") else {})
     )

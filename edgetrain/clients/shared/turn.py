@@ -37,7 +37,14 @@ from edgetrain.models.runtime.metrics import tallies
 from edgetrain.models.runtime.metrics.lacking_examples import correct_metrics, count_wrong, find_factors
 from edgetrain.models.runtime.metrics.noisy_tallies import noisy_tally_of
 from edgetrain.models.runtime.own_data import after_round, as_array
-from edgetrain.models.runtime.programs import Load, Program, SelfTrainingProgram, check_named, on_usable_cores
+from edgetrain.models.runtime.programs import (
+    Load,
+    Program,
+    SelfTrainingProgram,
+    apply_thresholds,
+    check_named,
+    on_usable_cores,
+)
 from edgetrain.models.runtime.steps import count_for_dp_sgd
 from edgetrain.models.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.storage.base import ObjectStore
@@ -80,11 +87,13 @@ class Turns:
 
     def program_of(self, model: ModelOrder) -> Program:
         """Return an order's program with a thread for each usable core. It is loaded again only if it has changed."""
-        wanted = (model.program.sha256, model.spec.sha256, model.terms.trainer, model.terms.learner)
+        terms = model.terms
+        wanted = (model.program.sha256, model.spec.sha256, terms.trainer, terms.learner, terms.thresholds)
         self._delivery = self._deliver(model)  # a kept program restores a file from the newest copy
         if self._program is None or self._program[0] != wanted:
             body, spec = self._read(model.program), parse_spec(self._read(model.spec))
-            check_named(spec, model.terms)
+            check_named(spec, terms)
+            spec = apply_thresholds(spec, terms.thresholds)
             self._program = None  # so that two copies of a trainer's files are never on the disk
             delivery = Delivery(lambda sha256: self._delivery.pieces(sha256), self._delivery.folder)
             self._program = wanted, self._load(body, spec, delivery)

@@ -10,6 +10,7 @@ from edgetrain import limits
 from edgetrain.contracts import DeviceReport, Rollout, RolloutOrder, VersionFailure
 from edgetrain.contracts.devices import Lack
 from edgetrain.federated.fleet.software import (
+    APPLIES_THRESHOLDS,
     AVERAGES_BOXES,
     INPUT_KINDS,
     READS_TEXT,
@@ -27,6 +28,7 @@ LACKS: Mapping[Lack | None, str] = {
     "input_kind": "takes a kind of input that {} cannot read",
     "learners": "has trees or another learner, which {} does not know",
     "average_boxes": "averages overlapping boxes, which {} cannot do",
+    "thresholds": "decides its classes by thresholds, which {} cannot do",
 }
 
 
@@ -87,6 +89,7 @@ def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack
         "learners": (rollout.learner_models, RUNS_LEARNERS),
         "text_columns": (rollout.text_models, READS_TEXT),
         "average_boxes": (rollout.averaging_models, AVERAGES_BOXES),
+        "thresholds": (rollout.threshold_models, APPLIES_THRESHOLDS),
     }
     for lack, (versions, wanted) in needs.items():
         if version in (versions or ()) and not has_headers(headers, wanted):

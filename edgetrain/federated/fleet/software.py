@@ -17,6 +17,8 @@ RUNS_LEARNERS: Final = {"X-Learners": "any"}
 READS_TEXT: Final = {"X-Columns": "text"}
 #: The header of a device that reads `average_iou` in a `detector.json`.
 AVERAGES_BOXES: Final = {"X-Boxes": "averaged"}
+#: The header of a device that decides classes by a version's thresholds.
+APPLIES_THRESHOLDS: Final = {"X-Decisions": "thresholds"}
 #: The header in which a device lists the kinds of input that it reads, with commas.
 INPUT_KINDS: Final = "X-Inputs"
 #: A version has the characters of PEP 440. Other products may follow it.

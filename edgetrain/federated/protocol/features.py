@@ -50,11 +50,13 @@ TRAIN_METRICS: Final = "train_metrics"
 DICE: Final = "dice"
 #: The task has a column of free text.
 TEXT_COLUMNS: Final = "text_columns"
+#: The client decides classes by `thresholds`. Only measuring needs that, so others still train.
+THRESHOLDS: Final = "thresholds"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The client can tell with a tally what it has left out. No round requires it.
 OMISSIONS: Final = "omissions"
-#: The header in which a site names the features that no round requires. Earlier deployments ignore it.
+#: The header in which a site names `OMISSIONS` and `THRESHOLDS`, which change what it is asked. Earlier deployments ignore it.
 FEATURES_HEADER: Final = "X-Features"
 #: The features of this version's clients in Python.
 FEATURES: Final = frozenset(
@@ -65,6 +67,7 @@ FEATURES: Final = frozenset(
         TRAINER_2,
         DICE,
         TEXT_COLUMNS,
+        THRESHOLDS,
         AVERAGE_BOXES,
         ROUNDED_FEATURES,
         TRAIN_METRICS,
@@ -83,13 +86,21 @@ FEATURES: Final = frozenset(
 
 def adapt_terms(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
     """Return the fields of a round's terms for a client with these features. A client without `MASKS_2` gets masks of version 1."""
-    if not isinstance(terms.masks, Masks) or MASKS_2 in features:
-        return terms.terms()
-    return {**terms.terms(), "masks": terms.masks.model_copy(update={"version": 1})}
+    adapted = terms.terms()
+    if isinstance(terms.masks, Masks) and MASKS_2 not in features:
+        adapted["masks"] = terms.masks.model_copy(update={"version": 1})
+    if THRESHOLDS not in features:  # it would refuse the field, and could not tell why
+        adapted["thresholds"] = None
+    return adapted
+
+
+def would_count_otherwise(row: OpenRound, features: Collection[str]) -> bool:
+    """Return whether a client with these features would ignore the thresholds of a round's model. It is then asked for no metrics."""
+    return row.has_thresholds and THRESHOLDS not in features
 
 
 def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
-    """Return the features that a client needs to run a task's training program, in addition to those that a round's terms require."""
+    """Return the features that a client needs to run and measure a task's program, in addition to those that a round's terms require."""
     trainer = spec.trainer
     is_known = trainer is None or (
         trainer.model_dump().keys() <= BASELINE_TRAINER_FIELDS and set(trainer.takes) <= BASELINE_TRAINER_PARAMETERS
@@ -97,6 +108,7 @@ def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
     needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
     needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
     needed[TEXT_COLUMNS] = spec.text_inputs > 0
+    needed[THRESHOLDS] = spec.thresholds is not None
     needed[ROUNDED_FEATURES] = spec.has_rounded_features
     needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes
     kind = find_kind(spec)

@@ -23,4 +23,5 @@ def make_round_terms(run: RunRecord, cohort: Cohort) -> RoundTerms:
         seed=run_input.seed,
         trainer=run.trainer,
         learner=run.learner,
+        thresholds=run.thresholds,
     )

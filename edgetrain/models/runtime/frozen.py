@@ -11,6 +11,7 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import move_thresholds
 from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.errors import ProgramInvalid
@@ -60,6 +61,7 @@ def measure(
 
     For `clients` and `owners` see `assess_answers`. If the model has other `classes` than `spec`, these are
     its own, each with its position in `spec` or None. The task's own metrics are then left out: they are functions of other classes.
+    The thresholds of `spec` are the model's, in the order of its own classes.
     If `x` was converted for a model with other inputs, `stored_x` has the examples as `spec` describes them.
 
     Raises:
@@ -136,9 +138,14 @@ def measure_answers(
         own, answers = None, move_answers(spec.kind, answers, places, len(spec.labels) + len(further))
         if spec.kind == "classification":
             spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
+            spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))
         answers = answers[..., : len(spec.labels)]
-    metrics = scores_of(spec, reduce_to_two(answers, y) if is_binary and further else answers, y, own, counted)
-    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
+    if is_binary and further:
+        of_two = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
+        metrics = scores_of(of_two, reduce_to_two(answers, y, spec.thresholds), y, own, counted)
+    else:
+        metrics = scores_of(spec, answers, y, own, counted)
+    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds)
     return Measured(
         metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners, x)
     )

@@ -11,6 +11,7 @@ from edgetrain.common.array_types import Array, Float32
 from edgetrain.common.cores import usable_cores
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.errors import ProgramInvalid
 from edgetrain.models.runtime.learners import StandaloneProgram
 from edgetrain.models.runtime.optimizers import Optimizer
@@ -62,6 +63,21 @@ class SelfTrainingProgram(Protocol):
 Program: TypeAlias = TrainingProgram | SelfTrainingProgram
 #: Returns the program for a program's file, its `task.json`, and the files that a trainer names.
 Load: TypeAlias = Callable[[bytes, TaskSpec, Delivery], Program]
+
+
+def apply_thresholds(spec: TaskSpec, thresholds: Thresholds | None) -> TaskSpec:
+    """Return a program's spec with the thresholds of the version that it measures, if a run names any.
+
+    Raises:
+        ProgramInvalid: they are not one for each class.
+    """
+    if thresholds is None:
+        return spec
+    if spec.kind != "classification" or len(thresholds) != len(spec.labels):
+        raise ProgramInvalid(
+            f"the run has {len(thresholds)} thresholds: expected one for each class of task {spec.task}"
+        )
+    return spec.with_thresholds(thresholds)
 
 
 def check_named(spec: TaskSpec, terms: RoundTerms) -> None:

@@ -137,7 +137,7 @@ def _measure_test_set(stores: RoundStores, programs: ProgramCache, run: RunRecor
         found = found.model_copy(update={"caveats": (*measured.caveats, *found.caveats)})
         metrics, assessment, detections = measured.metrics, measured.assessment, measured.found
     else:
-        program = programs.get(stores, run.task, run.program_id)
+        program = programs.get(stores, run.task, run.program_id, run.thresholds)
         assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
         model = weights.decode_as_views(
             read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)

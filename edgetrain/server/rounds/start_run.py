@@ -128,6 +128,7 @@ def _build_run_record(
         initial_sha256=weights.sha256,
         carried=checked.carried,
         measured_as=checked.measured_as,
+        thresholds=checked.thresholds,
         execution_arn=execution_arn,
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,

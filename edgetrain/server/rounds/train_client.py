@@ -27,6 +27,7 @@ from edgetrain.contracts import (
     RunRecord,
     TrainClientRequest,
 )
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.errors import (
     DataInvalid,
     ObjectNotFound,
@@ -41,7 +42,7 @@ from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.models.runtime.own_data import Inputs, OwnData
-from edgetrain.models.runtime.programs import Load, Program, load_built, on_usable_cores
+from edgetrain.models.runtime.programs import Load, Program, apply_thresholds, load_built, on_usable_cores
 from edgetrain.models.runtime.updates import Tensors, TrainedUpdate, make_update
 from edgetrain.server.rounds.shared import ClientSessions, Clock, RoundStores, read_program
 from edgetrain.server.state.run_history import read_run_record
@@ -62,14 +63,19 @@ class ProgramCache:
 
     def __init__(self, load: Load = load_built) -> None:
         self._load = load
-        self._held: tuple[str, Program] | None = None
+        self._held: tuple[object, Program] | None = None
         self._model: tuple[str, Tensors] = "", {}
 
-    def get(self, stores: RoundStores, task: str, program_id: str) -> Program:
-        """Return the program with a thread for each usable core. It is loaded only if it is not the most recent one."""
-        if self._held is None or self._held[0] != program_id:
+    def get(self, stores: RoundStores, task: str, program_id: str, thresholds: Thresholds | None = None) -> Program:
+        """Return the program with a thread for each usable core. It is loaded only if it is not the most recent one.
+
+        `thresholds` take the place of its own.
+        """
+        wanted = (program_id, thresholds)
+        if self._held is None or self._held[0] != wanted:
             files = read_program(stores, task, program_id)
-            self._held = (program_id, self._load(files.program, files.spec, delivery_from(stores.models, task)))
+            spec = apply_thresholds(files.spec, thresholds)
+            self._held = (wanted, self._load(files.program, spec, delivery_from(stores.models, task)))
         return on_usable_cores(self._held[1])
 
     def forget(self) -> None:

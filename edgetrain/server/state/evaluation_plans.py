@@ -1,6 +1,9 @@
 """Choose how a run without rounds measures a version whose task may have changed (ADR 65). Importing this module imports NumPy."""
 
+from dataclasses import replace
+
 from edgetrain import keys
+from edgetrain.common.decisions import move_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import OWN_TEST_SET
@@ -23,6 +26,19 @@ def plan_evaluation(
         InvalidRunInput: no program there would answer as the version does.
     """
     own = read_record(models, keys.model_file(base.task, base.version, keys.SPEC_FILE), TaskSpec)
+    plan = _choose_program(models, base, own, program, spec, is_remote=is_remote)
+    classes = len(plan.spec.labels)
+    thresholds = move_thresholds(own.thresholds, match_classes(own, plan.spec).places, classes)
+    if thresholds == plan.spec.thresholds or (plan.measured_as is not None and plan.measured_as.model == "export"):
+        return plan  # an export is measured with its own task.json
+    # The program stays the one that sites have approved, so the run's terms carry the thresholds.
+    return replace(plan, spec=plan.spec.with_thresholds(thresholds), thresholds=thresholds or (1 / classes,) * classes)
+
+
+def _choose_program(
+    models: ObjectStore, base: Manifest, own: TaskSpec, program: ProgramPointer, spec: TaskSpec, *, is_remote: bool
+) -> EvaluationPlan:
+    """Return the plan without regard to thresholds. `own` is the version's spec, and `spec` that of the task's current `program`."""
     classes, inputs, loss = match_classes(own, spec), match_inputs(own, spec), _explain_loss(own, spec)
     cuts_otherwise = find_encoding_settings(own).describe_encoding() != find_encoding_settings(spec).describe_encoding()
     if is_remote and cuts_otherwise:  # owners draw their test sets from the examples, and remember no sides

@@ -6,6 +6,7 @@ from typing import Final
 from edgetrain import limits
 from edgetrain.contracts import DataIndex, ProgramPointer, RunInput, RunRecord, TaskSpec
 from edgetrain.contracts.records import MeasuredAs
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.errors import InvalidRunInput
 
 #: The fields that say what is measured and by whom. All others are about training.
@@ -18,11 +19,15 @@ ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain eval
 
 @dataclass(frozen=True)
 class EvaluationPlan:
-    """The program of a run without rounds. `measured_as` is None if the version's weights fit the task's current one."""
+    """The program of a run without rounds. `measured_as` is None if the version's weights fit the task's current one.
+
+    `spec` has the version's thresholds. If the program has others, `thresholds` take their place.
+    """
 
     program: ProgramPointer
     spec: TaskSpec
     measured_as: MeasuredAs | None = None
+    thresholds: Thresholds | None = None
 
 
 def check_evaluation_input(given: RunInput) -> None:

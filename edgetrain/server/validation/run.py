@@ -23,7 +23,7 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.records import ComparedAt, MeasuredAs
-from edgetrain.contracts.tasks import FrozenCost
+from edgetrain.contracts.tasks import FrozenCost, Thresholds
 from edgetrain.errors import InvalidRunInput, ModelNotFound
 from edgetrain.federated.batches import choose_concurrency
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
@@ -76,6 +76,8 @@ class CheckedRun:
     #: Not empty if `first_weights` have to be adapted to the program.
     carried: tuple[str, ...]
     measured_as: MeasuredAs | None
+    #: Those of the version that is measured, if they differ from the program's.
+    thresholds: Thresholds | None
     keeper: KeeperTerms | None
     #: If the sites mask against each other: the hash of their names and keys.
     peers: str | None
@@ -149,9 +151,13 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     code = context.strategy_code(wanted)
     weights = _first_weights(context, wanted, index, program, spec, base)
     measured_as = None
+    thresholds = None
     if wanted.is_evaluation and base is not None:
         plan = context.plan_evaluation(base, program, spec, is_remote=bool(wanted.devices))
         program, spec, measured_as = plan.program, plan.spec, plan.measured_as
+        thresholds = plan.thresholds
+    elif base is not None:
+        notes += _describe_other_thresholds(context, base, spec)
     client = settings_of_run(wanted, spec, code)
     check_private_learning(wanted, spec, client)
     notes += describe_scaling(client, wanted.rounds)
@@ -187,6 +193,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         base=base,
         carried=() if base is None or wanted.is_evaluation else context.plan_carry(base, program),
         measured_as=measured_as,
+        thresholds=thresholds,
         keeper=keeper,
         peers=peers,
         origins=None if wanted.privacy is None else determine_origins(wanted, index, program, spec, base),
@@ -306,6 +313,18 @@ def _first_weights(
     elif spec.kind == "detection" and before.model != spec.model and before.weights != spec.weights:
         raise InvalidRunInput(other_model(version, before.model, spec.model, index))
     return files[keys.WEIGHTS_FILE]
+
+
+def _describe_other_thresholds(context: RunContext, base: Manifest, spec: TaskSpec) -> tuple[str, ...]:
+    """Return a sentence if the base version decides between the same classes by other thresholds than the task."""
+    before = context.spec(next(entry for entry in base.files if entry.name == keys.SPEC_FILE))
+    if before.labels != spec.labels or before.thresholds in (None, spec.thresholds):
+        return ()
+    own = dict(zip(before.labels, before.thresholds or (), strict=True))
+    return (
+        f"The new version decides as the task says, and not by the thresholds of version {base.version}. "
+        f"To keep those, write `thresholds = {own}` in the task's file.",
+    )
 
 
 def _mask_by_default(context: RunContext, wanted: RunInput) -> tuple[RunInput, str]:

@@ -5,15 +5,16 @@ from collections.abc import Sequence
 import numpy as np
 
 from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import Kind
 from edgetrain.limits import NEVER_LOGIT
-from edgetrain.models.runtime.metrics.task_metrics import is_single_logit
+from edgetrain.models.runtime.metrics.task_metrics import complete_logits, is_single_logit
 
 
 def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) -> Array:
     """Return answers for `width` classes, of which the model's own are at `places`. It never gives the others."""
     if is_single_logit(kind, len(places), answers.shape[-1]):
-        answers = np.concatenate([np.zeros_like(answers), answers], -1)
+        answers = complete_logits(answers)
     if kind == "classification":
         answers = answers - answers.max(-1, keepdims=True)
     moved = np.full((*answers.shape[:-1], width), NEVER_LOGIT, answers.dtype)
@@ -21,10 +22,10 @@ def move_answers(kind: Kind, answers: Array, places: Sequence[int], width: int) 
     return moved
 
 
-def reduce_to_two(answers: Array, labels: Array) -> Array:
+def reduce_to_two(answers: Array, labels: Array, thresholds: Sequence[float] | None) -> Array:
     """Return answers for the first two classes, in which any further class is the wrong one of these.
 
     Precision, recall and AUC count only the second of two classes, so a third would change their meaning.
     """
     wrong = np.where(labels[..., None] == np.arange(2), NEVER_LOGIT, 0).astype(answers.dtype)
-    return np.where(answers.argmax(-1)[..., None] > 1, wrong, answers[..., :2])
+    return np.where(decide_classes(answers, thresholds, are_logits=True)[..., None] > 1, wrong, answers[..., :2])

@@ -7,7 +7,7 @@ from edgetrain import limits
 from edgetrain.contracts import SiteJob, SiteTicket
 from edgetrain.contracts.sites.at_operator import SiteVisit
 from edgetrain.federated.fleet.software import software_of
-from edgetrain.federated.protocol.features import FEATURES, FEATURES_HEADER
+from edgetrain.federated.protocol.features import FEATURES, FEATURES_HEADER, THRESHOLDS, would_count_otherwise
 from edgetrain.server.api.callers import site_of
 from edgetrain.server.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.server.api.queries import SiteProgramQuery, SiteWorkQuery
@@ -32,18 +32,20 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     """
     site, run_id, now = site_of(request), read_query(request, SiteWorkQuery).run, rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
-    features = FEATURES | {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
+    named = {name.strip() for name in request.headers.get(FEATURES_HEADER.lower(), "").split(",")}
+    features = (FEATURES - {THRESHOLDS}) | named
     for job in () if "suspended_at" in request.caller else sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
             visit = SiteVisit(at=now, software=software_of(request.headers))
-            sites.change_job(site, job.terms.run_id, partial(_asked, job, visit), job)
+            lacks_thresholds = job.training is not None and would_count_otherwise(job.training, features)
+            sites.change_job(site, job.terms.run_id, partial(_asked, job, visit, lacks_thresholds), job)
             training = (
                 None
                 if job.training is None
                 else ticket_of(rounds, job.training, site, now, features, job.last_update, names_features=True)
             )
             ticket = SiteTicket(
-                terms=job.terms,
+                terms=job.terms.model_copy(update={"wants_metrics": False}) if lacks_thresholds else job.terms,
                 ticket=job.ticket,
                 seconds=job.deadline - now,
                 training=None if training is None else training.model_copy(update={"ticket": job.ticket}),
@@ -72,9 +74,9 @@ def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:
     )
 
 
-def _asked(job: SiteJob, visit: SiteVisit, stored: SiteJob | None) -> SiteJob:
+def _asked(job: SiteJob, visit: SiteVisit, lacks_thresholds: bool, stored: SiteJob | None) -> SiteJob:
     """Record the first request for this work. Further ones need no write."""
     row = stored or job
     if row.ticket != job.ticket or row.outcome.has_asked:
         return row
-    return changed(row.model_copy(update={"visit": visit}), has_asked=True)
+    return changed(row.model_copy(update={"visit": visit}), has_asked=True, lacks_thresholds=lacks_thresholds)

@@ -26,6 +26,7 @@ from edgetrain.federated.protocol.features import (
     OMISSIONS,
     adapt_terms,
     list_required_features,
+    would_count_otherwise,
 )
 from edgetrain.server.api.http import NO_STORE, Request, Response, parameters, read_number, shown
 from edgetrain.server.api.models.catalogue import checked_task
@@ -240,6 +241,9 @@ def ticket_of(
     names_features: bool,
 ) -> Ticket:
     """Return a ticket. Only a client that names its features knows the field `requires`."""
+    measuring = row.measuring if METRICS in features else None
+    if measuring is not None and would_count_otherwise(row, features):  # it still holds its test examples out
+        measuring = measuring.model_copy(update={"wants_metrics": False})
     return Ticket(
         **adapt_terms(row, features),
         ticket=derive_ticket_id(row, client),
@@ -251,7 +255,7 @@ def ticket_of(
         files=tuple(file_of(rounds.models, file) for file in row.files),
         strategy=None if row.strategy is None else file_of(rounds.models, row.strategy),
         last_update=last_update,
-        measuring=row.measuring if METRICS in features else None,
+        measuring=measuring,
         wants_omissions=OMISSIONS in features,
         requires=list_required_features(row) if names_features else (),
         deadline=format_deadline(row),

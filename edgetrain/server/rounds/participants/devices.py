@@ -28,6 +28,7 @@ from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import invitations
 from edgetrain.federated.fleet.pace import Census, Group
 from edgetrain.federated.fleet.sleep import compute_waking_seconds
+from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.server.rounds.participants.absences import count_enough, mark_absent
 from edgetrain.server.rounds.participants.base import (
     CollectedUpdates,
@@ -199,11 +200,14 @@ class Devices(Participants):
             return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
 
         found = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
+        silent = "it has sent no tally"
+        if THRESHOLDS in run.program_features:
+            silent += ", as devices do whose Edgetrain is too old for the task's thresholds: upgrade it"
         return MetricReports(
             build_measuring_request(run, number, request.work),
             {client: tally for client, tally in found.items() if tally is not None},
             _explain_missing_tallies(run, len(able)),
-            {client: "it has sent no tally" for client, tally in found.items() if tally is None},
+            {client: silent for client, tally in found.items() if tally is None},
             missing=missing,
         )
 

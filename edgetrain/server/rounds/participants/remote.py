@@ -22,6 +22,7 @@ from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.federated import invitations
 from edgetrain.federated.masking.formats import choose_round_format
+from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.federated.protocol.terms import make_round_terms
 from edgetrain.server.rounds.participants.base import CollectedUpdates, choose_concurrency, judge_receipt
 from edgetrain.server.rounds.shared import RoundStores, read_spec
@@ -107,7 +108,8 @@ def build_open_round(
         strategy=None if code is None else describe_cached(keys.strategy_file(code)),
         weights=describe_stored_file(stores.runs, model.key, model.sha256),
         device_rounds=get_max_device_rounds(run),
-        program_features=run.program_features,
+        program_features=tuple(name for name in run.program_features if request.is_last or name != THRESHOLDS),
+        has_thresholds=THRESHOLDS in run.program_features,
     )
 
 

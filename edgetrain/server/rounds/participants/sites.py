@@ -107,4 +107,6 @@ class Sites(Participants):
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
             left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
+        too_old = "its Edgetrain is too old for the thresholds by which the model decides: upgrade it"
+        left_out |= {one.site: too_old for one in outcomes if one.lacks_thresholds and one.site not in tallies}
         return MetricReports(terms, tallies, "no site shares metrics", left_out, own)

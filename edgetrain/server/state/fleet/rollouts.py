@@ -269,6 +269,9 @@ def _mark_needs(
     }
     texts = {*((current and current.text_models) or ()), *([new.version] if new and spec and spec.text_inputs else [])}
     averaging = {*((current and current.averaging_models) or ()), *([new.version] if new and averages else [])}
+    deciding = {*((current and current.threshold_models) or ())}
+    if new and spec and spec.thresholds:
+        deciding.add(new.version)
     ordered = {rollout.ordered.version, rollout.ordered.previous}
     kinds = {*((current and current.input_kinds) or ())}
     if new and spec and not (kind := find_kind(spec)).is_baseline:
@@ -280,6 +283,7 @@ def _mark_needs(
         "learner_models": learners & ordered,
         "text_models": texts & ordered,
         "averaging_models": averaging & ordered,
+        "threshold_models": deciding & ordered,
     }
     return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
 
