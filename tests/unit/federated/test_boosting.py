@@ -8,6 +8,7 @@ from edgetrain.federated.learners.base import WORK, Step
 from edgetrain.federated.learners.trees.arithmetic import compute_exp, compute_log
 from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.inputs.tables.columns import Columns, Date, Number
+from edgetrain.models.runtime.native.trees import NativeKernels
 from tests.helpers.boosting import MIXED, join_bytes, make_batch, make_learner, make_mixed_rows, train
 
 KINDS = [("regression", 1), ("regression", 2), ("classification", 2), ("classification", 9), ("multilabel", 3)]
@@ -60,6 +61,32 @@ def test_any_division_gives_the_same_bytes_in_c_and_numpy(kind, labels):
     learner.kernels = Kernels
     clients = [make_batch(*(one[part] for one in rows)) for part in np.split(rows[0][:, 0].argsort(), [1, 300])]
     assert join_bytes(train(learner, clients, 7)) == join_bytes(pooled)
+
+
+@pytest.mark.parametrize("kernels", [Kernels, NativeKernels])
+def test_examples_that_continue_from_their_leaves_give_the_model_of_those_that_start_at_the_roots(kernels):
+    x, y, _ = make_mixed_rows(1200)
+    learner, kept = make_learner(MIXED), make_batch(x, y)
+    learner.kernels = kernels
+    # A client that misses rounds has positions in trees that have since grown by several levels, or finished.
+    absent = make_batch(x[::-1], y[::-1])
+    with_caches = train(learner, lambda number: [kept] if number in (4, 5, 8) else [kept, absent], 10)
+    assert kept.cache["positions"].any()
+
+    def make_new_batches(number):
+        return [make_batch(x, y)] * (1 if number in (4, 5, 8) else 2)
+
+    assert join_bytes(with_caches) == join_bytes(train(learner, make_new_batches, 10))
+
+
+def test_the_leaves_in_a_tree_with_another_threshold_are_not_used():
+    learner, used = make_learner(1), make_batch(EVEN, WAVE)
+    model = dict(train(learner, [used], 6))
+    learner.compute_sums(model, used, Step(7, 3))
+    model["threshold"] = model["threshold"].copy()
+    model["threshold"][model["roots"][-3]] += 0.1
+    fresh = learner.compute_sums(model, make_batch(EVEN, WAVE), Step(7, 3))
+    assert np.array_equal(learner.compute_sums(model, used, Step(7, 3)).sums, fresh.sums)
 
 
 def test_the_cache_of_another_forest_is_not_used():

@@ -107,6 +107,29 @@ class Forest:
         parts += [getattr(self, name)[:end] for name in BY_NODE]
         return hashlib.sha256(b"".join(part.tobytes() for part in parts)).digest()
 
+    def count_nodes(self) -> Array:
+        """Return the number of each tree's nodes."""
+        return np.diff(self.roots, append=len(self.left))
+
+    def hash_splits(self, first_tree: int, sizes: Array) -> bytes:
+        """Return a digest of the splits that the trees from `first_tree` on had when they had these `sizes`.
+
+        It is empty if the trees are missing or smaller.
+        """
+        trees = slice(first_tree, first_tree + len(sizes))
+        present = self.count_nodes()[trees]
+        if len(present) < len(sizes) or (present < sizes).any():
+            return b""
+        roots = np.repeat(self.roots[trees], sizes)
+        nodes = roots + np.arange(len(roots)) - np.repeat(sizes.cumsum() - sizes, sizes)
+        children = self.left[nodes] - roots
+        # New nodes are added at a tree's end, so a node whose children lie beyond the earlier size was a leaf.
+        was_split = (self.left[nodes] != nodes) & (children < np.repeat(sizes, sizes))
+        splits = nodes[was_split]
+        parts = [was_split, children[was_split], self.subsets[self.subset[splits]]]
+        parts += [self.feature[splits], self.threshold[splits], self.missing_right[splits]]
+        return hashlib.sha256(b"".join(part.tobytes() for part in parts)).digest()
+
     def add_leaves(self, trees: Array) -> tuple[Self, Array]:
         """Return a copy with a further leaf at the end of each of these trees, which may be new ones.
 

@@ -14,10 +14,13 @@ class Kernels:
     def __init__(self, forest: Forest, is_category: Array) -> None:
         self.forest, self.is_category = forest, is_category
 
-    def walk(self, roots: Array, values: Float32, scores: Float64) -> Array:
-        """Add these trees to the `scores` in order, and return the leaves that the examples reach: int32 [trees, examples]."""
+    def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
+        """Add some trees to the `scores` in order, and return the leaves that the examples reach: int32 [trees, examples].
+
+        `starts` has the trees' roots, or [trees, examples] the node at which each example continues.
+        """
         forest, rows = self.forest, np.arange(len(values)) * values.shape[1]
-        nodes = np.repeat(roots[:, None], len(values), axis=1)
+        nodes = spread_starts(starts, len(values))
         while ((left := forest.left.take(nodes)) != nodes).any():
             value, subset = values.take(rows + forest.feature.take(nodes)), forest.subset.take(nodes)
             right = np.where(np.isnan(value), forest.missing_right.take(nodes), value > forest.threshold.take(nodes))
@@ -47,3 +50,10 @@ class Kernels:
             place = np.minimum(place, last)
             for total, term in zip(by_bin.T, np.take_along_axis(terms, channels[leaves], 1).T, strict=True):
                 np.add.at(total, place, term[rows])
+
+
+def spread_starts(starts: Array, examples: int) -> Array:
+    """Return a new array [trees, examples] from a node for each tree, or for each tree and example."""
+    nodes = np.empty((len(starts), examples), np.int32)
+    nodes[:] = starts[:, None] if starts.ndim == 1 else starts
+    return nodes

@@ -25,6 +25,7 @@ from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective, Scales
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channels, count_terms
 from edgetrain.federated.learners.trees.planning import Planner, count_leaves
+from edgetrain.federated.learners.trees.walking import Walker
 
 #: Unless the task sets `sums`, an update has at most 1 MB. Only very many columns or classes get more, up to 16 MB.
 USUAL_SUMS: Final = 124_000
@@ -103,7 +104,8 @@ class TreesLearner(StandaloneLearner):
     def infer(self, model: Model, x: Float32) -> Float32:
         """See `StandaloneLearner`."""
         kernels = self.kernels(self.read_forest(model), self._is_category)
-        scores = to_float32(self._compute_scores(kernels, len(kernels.forest.roots), encode_features(self.features, x)))
+        walker = Walker(kernels, encode_features(self.features, x))
+        scores = to_float32(self._compute_scores(walker, len(kernels.forest.roots)))
         return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
 
     def export(self, model: Model) -> bytes:
@@ -134,27 +136,29 @@ class TreesLearner(StandaloneLearner):
         plan = None if step.round == 1 else Plan.read(model, forest, len(self.features), len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
         kernels, values = self.kernels(forest, self._is_category), encode_features(self.features, batch.x)
-        scores = self._compute_scores(
-            kernels, finished, values, batch.cache if len(values) >= MIN_CACHED_EXAMPLES else None
-        )
+        cache = batch.cache if len(values) >= MIN_CACHED_EXAMPLES else None
+        walker = Walker(kernels, values, finished, cache)
+        scores = self._compute_scores(walker, finished, cache)
         y = batch.y.reshape(len(values), -1)
         weights = np.ones(len(y), np.float32) if batch.weights is None else batch.weights.reshape(len(y))
         if not weights.all():
             kept = weights > 0
             values, scores, y, weights = values[kept], scores[kept], y[kept], weights[kept]
+            walker = Walker(kernels, values)  # the cache has the positions of all rows
         (scales, grid, _), loss = self._read_work(model, step), 0.0
         for rows in self._cut_chunks(len(y)):
             scaled, current = objective.scale_weights(scales, y[rows], weights[rows]), scores[rows].copy()
             labels += objective.sum_labels(y[rows], scaled)
             if counts.size:
                 counts += quantiles.count_cells(values[rows], self._counted, grid)
-            reached = kernels.walk(forest.roots[finished:], values[rows], current)
+            reached = walker.walk(range(finished, len(forest.roots)), rows, current)
             terms, part = objective.compute_terms(scales, current, y[rows], scaled)
             loss += part
             if plan is None:
                 rest[: objective.first_sums] += objective.sum_first_moments(current, y[rows], weights[rows])
             else:
                 kernels.add_terms(plan, reached, values[rows], terms, rest)
+        walker.save()
         return BatchSums(sums, loss / len(y) if len(y) else None)
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:
@@ -222,18 +226,17 @@ class TreesLearner(StandaloneLearner):
         require_valid(**{name: bool((work[name] > 0).all()) for name in Scales._fields})
         return Scales(*(work[name] for name in Scales._fields)), work["grid"], work["candidates"]
 
-    def _compute_scores(
-        self, kernels: Kernels, trees: int, values: Float32, cache: dict[str, Array] | None = None
-    ) -> Float64:
+    def _compute_scores(self, walker: Walker, trees: int, cache: dict[str, Array] | None = None) -> Float64:
         """Return the scores of the forest's first `trees` trees. With a cache, only those are walked that are new to it."""
-        forest, done = kernels.forest, int(cache["trees"]) if cache else 0
+        forest, values = walker.kernels.forest, walker.values
+        done = int(cache["trees"]) if cache else 0
         if cache and done <= trees and cache["digest"].tobytes() == forest.hash_trees(done):
             scores: Float64 = cache["scores"].copy()
         else:
             scores, done = np.tile(forest.bias.astype(np.float64), (len(values), 1)), 0
         for rows in self._cut_chunks(len(values)):
             for begin in range(done, trees, CHUNK_TREES):
-                kernels.walk(forest.roots[begin : min(begin + CHUNK_TREES, trees)], values[rows], scores[rows])
+                walker.walk(range(begin, min(begin + CHUNK_TREES, trees)), rows, scores[rows])
         if cache is not None:
             cache.update(trees=np.array(trees), digest=np.frombuffer(forest.hash_trees(trees), np.uint8), scores=scores)
         return scores

@@ -67,8 +67,8 @@ class Library:
         self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole, small)
         self.threads_helped = function("threads_helped", whole)
         self.sums_add = function("sums_add", small, pointer, pointer, whole, number, single, number)
-        self.trees_walk = function("trees_walk", None, *[pointer] * 7, *[whole] * 5)
-        self.trees_add = function("trees_add", None, *[pointer] * 10, *[whole] * 4)
+        self.trees_descend = function("trees_descend", None, *[pointer] * 6, *[whole] * 5)
+        self.trees_add = function("trees_add", None, *[pointer] * 12, *[whole] * 4)
 
 
 def file_name(system: str, machine: str) -> str:

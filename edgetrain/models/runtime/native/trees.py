@@ -4,7 +4,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.trees.forest import Forest
-from edgetrain.federated.learners.trees.kernels import Kernels
+from edgetrain.federated.learners.trees.kernels import Kernels, spread_starts
 from edgetrain.federated.learners.trees.plan import Plan
 from edgetrain.models.runtime.native.library import load_library
 
@@ -18,15 +18,15 @@ class NativeKernels(Kernels):
         rules = np.where(forest.subset > 0, forest.subset * forest.subsets.shape[1], forest.missing_right)
         self._nodes = np.stack([forest.feature, forest.threshold.view(np.int32), forest.left, rules], 1, dtype=np.int32)
 
-    def walk(self, roots: Array, values: Float32, scores: Float64) -> Array:
+    def walk(self, starts: Array, values: Float32, scores: Float64) -> Array:
         """See `Kernels`."""
         if self._library is None:
-            return super().walk(roots, values, scores)
-        reached = np.empty((len(roots), len(values)), np.int32)
+            return super().walk(starts, values, scores)
+        reached = spread_starts(starts, len(values))
         is_plain = len(self.forest.subsets) == 1 and not np.isnan(values.min())
-        arrays = self._nodes, self.forest.subsets, self.forest.value, roots, values, scores, reached
-        self._library.trees_walk(
-            *(one.ctypes.data for one in arrays), len(roots), *values.shape, scores.shape[1], is_plain
+        arrays = self._nodes, self.forest.subsets, self.forest.value, values, scores, reached
+        self._library.trees_descend(
+            *(one.ctypes.data for one in arrays), len(starts), *values.shape, scores.shape[1], is_plain
         )
         return reached
 
@@ -49,6 +49,8 @@ class NativeKernels(Kernels):
             reached,
             values,
             terms,
+            np.empty(len(values), np.int32),  # room to sort the rows by leaf
+            np.empty(len(self._nodes) + 1, np.int32),
             *plan.divide_sums(sums, outputs),
         )
         self._library.trees_add(*(one.ctypes.data for one in arrays), len(reached), *values.shape, outputs)

@@ -1,0 +1,60 @@
+"""Walk examples through a forest, and continue in each growing tree from the leaf that they reached in an earlier round."""
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64
+from edgetrain.federated.learners.trees.kernels import Kernels
+
+
+class Walker:
+    """Walks one batch's `values`. A tree gains one level in a round, so with a `cache` an example takes one step in it, not all.
+
+    The cache keeps positions relative to the roots, because a tree's new nodes move all later trees.
+    """
+
+    def __init__(
+        self, kernels: Kernels, values: Float32, first_growing: int = 0, cache: dict[str, Array] | None = None
+    ) -> None:
+        self.kernels = kernels
+        self.values = values
+        self._cache = cache
+        self._first_growing = first_growing
+        #: By tree, the position of the node at which each example continues.
+        self._earlier: dict[int, Array] = {}
+        #: [growing trees, examples]: the positions of this round's leaves.
+        self._positions: Array | None = None
+        if cache is None:
+            return
+        forest = kernels.forest
+        if "positions" in cache:
+            first = int(cache["first_growing"])
+            if cache["splits"].tobytes() == forest.hash_splits(first, cache["tree_sizes"]):
+                self._earlier = dict(enumerate(cache["positions"], first))
+        sizes = forest.count_nodes()[first_growing:]
+        self._positions = np.zeros((len(sizes), len(values)), np.min_scalar_type(sizes.max(initial=0)))
+
+    def walk(self, trees: range, rows: slice, scores: Float64) -> Array:
+        """Add some trees to the `scores` of some rows, and return the leaves that these reach: int32 [trees, rows]."""
+        roots = self.kernels.forest.roots[trees.start : trees.stop, None]
+        starts = np.repeat(roots, len(scores), axis=1)
+        for nodes, tree in zip(starts, trees, strict=True):
+            if tree in self._earlier:
+                nodes += self._earlier[tree][rows]
+        reached = self.kernels.walk(starts, self.values[rows], scores)
+        if self._positions is not None and trees.start >= self._first_growing:
+            growing = slice(trees.start - self._first_growing, trees.stop - self._first_growing)
+            self._positions[growing, rows] = reached - roots
+        return reached
+
+    def save(self) -> None:
+        """Write the leaves that were reached in the growing trees to the cache, if there is one."""
+        if self._cache is None or self._positions is None:
+            return
+        forest = self.kernels.forest
+        sizes = forest.count_nodes()[self._first_growing :]
+        self._cache.update(
+            positions=self._positions,
+            first_growing=np.array(self._first_growing),
+            tree_sizes=sizes,
+            splits=np.frombuffer(forest.hash_splits(self._first_growing, sizes), np.uint8),
+        )
