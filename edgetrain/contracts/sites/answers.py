@@ -96,6 +96,8 @@ class SiteOutcome(Contract):
     obstacle: Obstacle = Field(default="gone", exclude_if=lambda obstacle: obstacle == "gone")
     region: str | None = optional("The site's, if the obstacle is there.")
     has_asked: bool = False
+    #: The model has thresholds, which the site's Edgetrain cannot apply. So it was asked for no metrics.
+    lacks_thresholds: bool = Field(default=False, exclude_if=lambda lacks: not lacks)
     result: SiteResult | None = None
 
     @property

@@ -30,7 +30,9 @@ UNNAMED: Final = "model"
 
 def task_named(model: Any, spec: TaskSpec) -> Task:
     """Return the task for a name, a file or a Keras model that was trained with this spec."""
-    return resolve_task(Given(task=model, labels=spec.labels, kind=spec.kind, example=spec.x.shape), None)
+    return resolve_task(
+        Given(task=model, labels=spec.labels, kind=spec.kind, thresholds=spec.thresholds, example=spec.x.shape), None
+    )
 
 
 def is_model(task: Any) -> bool:

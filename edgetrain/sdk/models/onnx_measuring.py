@@ -172,6 +172,7 @@ def _describe_comparison(spec: TaskSpec, labels: tuple[str, ...]) -> TaskSpec:
     changes = {
         "metrics": COMPARED[spec.kind] if spec.predicts else usable[:1],
         "labels": spec.labels or labels,
+        "thresholds": None,  # a trainer's own `evaluate` does not know them
         "trainer": spec.trainer.model_copy(update={"predicts": True}),
     }
     return spec.model_copy(update=changes)

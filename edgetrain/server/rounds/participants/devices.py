@@ -37,7 +37,7 @@ from edgetrain.server.rounds.participants.base import (
     Participants,
     choose_concurrency,
 )
-from edgetrain.server.rounds.participants.measuring import build_measuring_request, select_measuring_receipts
+from edgetrain.server.rounds.participants.measuring import TOO_OLD, build_measuring_request, select_measuring_receipts
 from edgetrain.server.rounds.participants.remote import (
     build_open_round,
     collect_tickets,
@@ -45,6 +45,7 @@ from edgetrain.server.rounds.participants.remote import (
     read_tickets,
 )
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.fleet.missing_devices import read_awaited_clients
 from edgetrain.server.state.fleet.reachable import needed_devices
 from edgetrain.server.state.fleet.sites import Wake
 from edgetrain.server.state.run_history import list_measuring_devices
@@ -200,16 +201,26 @@ class Devices(Participants):
             return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
 
         found = dict(zip(clients, map_at_once(read_tally, clients, choose_concurrency(stores)), strict=True))
-        silent = "it has sent no tally"
+        left_out = {client: "it has sent no tally" for client, tally in found.items() if tally is None}
         if THRESHOLDS in run.program_features:
-            silent += ", as devices do whose Edgetrain is too old for the task's thresholds: upgrade it"
+            left_out = {client: f"{reason}, perhaps because {TOO_OLD}" for client, reason in left_out.items()}
+            left_out |= dict.fromkeys(self._list_too_old(stores) if request.is_last else (), TOO_OLD)
         return MetricReports(
             build_measuring_request(run, number, request.work),
             {client: tally for client, tally in found.items() if tally is not None},
             _explain_missing_tallies(run, len(able)),
-            {client: silent for client, tally in found.items() if tally is None},
+            left_out,
             missing=missing,
         )
+
+    def _list_too_old(self, stores: RoundStores) -> list[str]:
+        """Return the devices that lack a feature for the run's evaluation. A private run does not publish who has taken part."""
+        opened = stores.tickets.opened(self.run.task, self.run.run_id)
+        if opened is None or self.run.input.privacy is not None:
+            return []
+        clients = read_awaited_clients(stores.tickets, opened.round, opened.round.only_devices)
+        declines = {one.client: one.declines.get(self.run.run_id) for one in clients}
+        return [client for client, decline in declines.items() if decline is not None and decline.cause == "upgrade"]
 
 
 def _explain_missing_tallies(run: RunRecord, able: int) -> str:

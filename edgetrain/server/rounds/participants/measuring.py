@@ -5,11 +5,14 @@ A client answers with a tally: counts that are summed over all clients, and then
 
 import hashlib
 from collections.abc import Iterable
-from typing import Literal
+from typing import Final, Literal
 
 from edgetrain import limits
 from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord
 from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
+
+#: Why a site or a device that would ignore the model's thresholds is left out of the metrics.
+TOO_OLD: Final = "its Edgetrain is too old for this model, which decides by thresholds: upgrade it"
 
 
 def derive_tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:

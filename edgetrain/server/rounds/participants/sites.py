@@ -13,6 +13,7 @@ from edgetrain.contracts import (
     SealRoundRequest,
 )
 from edgetrain.server.rounds.participants.base import CollectedUpdates, InvitationResult, MetricReports, Participants
+from edgetrain.server.rounds.participants.measuring import TOO_OLD
 from edgetrain.server.rounds.participants.remote import build_open_round, collect_tickets, describe_stored_file
 from edgetrain.server.rounds.participants.site_rounds import (
     build_site_terms,
@@ -107,6 +108,5 @@ class Sites(Participants):
         if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
             silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
             left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
-        too_old = "its Edgetrain is too old for the thresholds by which the model decides: upgrade it"
-        left_out |= {one.site: too_old for one in outcomes if one.lacks_thresholds and one.site not in tallies}
+        left_out |= {one.site: TOO_OLD for one in outcomes if one.lacks_thresholds and one.site not in tallies}
         return MetricReports(terms, tallies, "no site shares metrics", left_out, own)
