@@ -99,6 +99,14 @@ CocoOption = Annotated[
 ]
 
 
+ThresholdOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="CLASS=P",
+        help="Answer this class from this probability on, such as fails=0.1. Repeat it for further classes.",
+        show_default="the version's",
+    ),
+]
 ModelArgument = Annotated[
     str,
     typer.Argument(

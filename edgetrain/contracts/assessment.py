@@ -195,6 +195,14 @@ class Assessment(AnswerResults):
     )
     miscalibration: Miscalibration | None = optional("Set if the probabilities are clearly off.")
 
+    @property
+    def rare_class(self) -> str | None:
+        """Return the class that has the first table of thresholds, or else the fewest test examples; None if that is unknown."""
+        if self.trades:
+            return self.trades[0].label
+        sizes = {name: counts.examples for name, counts in self.classes.items()}
+        return min(sizes, key=sizes.__getitem__) if len({*sizes.values()}) > 1 else None
+
     def list_tested_classes(self) -> set[str]:
         """Return the classes that have test examples."""
         return {name for name, counts in self.classes.items() if counts.examples}

@@ -9,7 +9,7 @@ from edgetrain.contracts.base import Contract, Identifier, Sha256, VersionOrLive
 from edgetrain.contracts.quality import SeenPicture
 from edgetrain.contracts.results import ModelResults, ShownPart
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES
-from edgetrain.contracts.tasks import Carried
+from edgetrain.contracts.tasks import Carried, Thresholds
 from edgetrain.contracts.training_settings import CentralOptimizer, TrainingDefaults
 from edgetrain.contracts.verdicts import InterfaceChange
 from edgetrain.contracts.versions import GoldenTest
@@ -196,6 +196,9 @@ class ScoredModel(Contract):
     pictures: Annotated[tuple[SeenPicture, ...], SINGLE_EXAMPLES] = ()
     images_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
     quality: ModelResults | None = optional()
+    thresholds: Thresholds | None = optional(
+        "Those that an operator has chosen for the base version, if they are kept."
+    )
 
 
 class RegisteredModel(Contract):

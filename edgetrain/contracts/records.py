@@ -135,7 +135,7 @@ class RunRecord(Contract):
     )
     measured_as: MeasuredAs | None = optional()
     thresholds: Thresholds | None = optional(
-        "Without rounds: the version's thresholds, if the program has others. Equal ones mean that it has none."
+        "The thresholds of the version that is measured or trained, if the program has others. Equal ones mean that it has none."
     )
     #: Empty if the run begins with the bytes of its base version, or has none.
     carried: Carried = ()

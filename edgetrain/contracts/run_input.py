@@ -15,6 +15,7 @@ from edgetrain.contracts.datasets import ClientData, DataIndex
 from edgetrain.contracts.metrics import find_metric, metric_of
 from edgetrain.contracts.privacy.clients import PrivacySettings
 from edgetrain.contracts.privacy.examples import ExamplePrivacySettings
+from edgetrain.contracts.probabilities import Probability
 from edgetrain.contracts.strategies import FEDSGD_STRATEGY, StrategySettings
 from edgetrain.contracts.tasks import TaskSpec
 from edgetrain.contracts.training_settings import (
@@ -191,6 +192,14 @@ class RunInput(Contract):
     )
     same_devices_as: Identifier | None = optional(
         "In a run without rounds: ask only the devices that have measured in this other run without rounds."
+    )
+    thresholds: dict[str, Probability] | None = optional(
+        "By class: in place of those of the task, or of the version that is measured (docs/predictions.md#thresholds)."
+    )
+    publish: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="In a run without rounds: publish the version's weights with the `thresholds` as a new version.",
     )
     keep: Literal["last", "best"] = Field(
         default="last",

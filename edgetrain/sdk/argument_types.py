@@ -25,5 +25,7 @@ DataLike: TypeAlias = (
     | ClientSource
     | Split
 )
+#: Thresholds by class, texts such as `fails=0.1`, or one number for the rare one of two classes.
+ThresholdsLike: TypeAlias = Mapping[Any, float | str] | Sequence[str] | str | float
 LabelledLike: TypeAlias = str | Path | Frames | DataOptions
 RowsLike: TypeAlias = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
+from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import DataIndex, Manifest, TaskSpec
 from edgetrain.federated import weights
@@ -129,11 +130,13 @@ def measure_version(
     deadline: float = math.inf,
     *,
     may_scale: bool = True,
+    chosen: Mapping[str, float] | None = None,
 ) -> Measured:
     """Measure a published version on `x` and `y`, the test set of `index`.
 
     `program_folder` has the training program of `test_spec`, which computes a task's own metrics and its padding masks.
     With `may_scale`, a detector scales larger images down, as it does for requests. Smaller ones would put it at a disadvantage.
+    `chosen` thresholds replace its own.
 
     Raises:
         NotComparable: the version does not fit the examples, or is not done at `deadline`, a time of `time.monotonic`.
@@ -142,6 +145,8 @@ def measure_version(
         raise NotComparable(f"it has no {keys.MODEL_FILE} that Edgetrain has trained")
     with fetch_files(models, version, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)) as folder:
         model_spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        if chosen is not None:
+            model_spec = model_spec.with_thresholds(choose_thresholds(model_spec, chosen))
         is_scaled = may_scale and test_spec.kind == "detection" and model_spec.x.size < test_spec.x.size
         inputs = x if is_scaled else convert_inputs(model_spec, test_spec, x, index.notes)
         if test_spec.masked and model_spec.x != test_spec.x:  # padding masks are computed from inputs of `test_spec`

@@ -10,7 +10,7 @@ from edgetrain.cli import console
 from edgetrain.cli.display.verdicts import show_evaluation
 from edgetrain.cli.numbers import parse_version
 from edgetrain.cli.option_tables import with_measuring_options
-from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder
 from edgetrain.common.phases import showing_progress
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
@@ -50,6 +50,7 @@ def evaluate(
         int | None,
         typer.Option(metavar="SECONDS", help="Time to wait for devices or sites.", show_default="300; 960 for sites"),
     ] = None,
+    threshold: ThresholdOption = None,
     options: DataOptions,
     deployment: "Deployment",
     as_json: bool,
@@ -65,7 +66,7 @@ def evaluate(
         if files is None or version or sites or devices or secure_aggregation or device_wait:
             raise UsageError(f"{model} is a folder: expected only labelled files of this machine, as by --data")
         with showing_progress(console.note):
-            document = evaluate_folder(model, files)
+            document = evaluate_folder(model, files, thresholds=threshold or None)
     else:
         document = deployment.evaluate(
             model,
@@ -75,6 +76,7 @@ def evaluate(
             devices=devices,
             secure_aggregation=secure_aggregation or None,
             device_wait_seconds=device_wait,
+            thresholds=threshold or None,
         )
     if as_json:
         console.emit(document)

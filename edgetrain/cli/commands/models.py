@@ -8,9 +8,9 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.application import give_up
-from edgetrain.cli.commands import import_pretrained, promote, rollout
+from edgetrain.cli.commands import choose_thresholds, import_pretrained, promote, rollout
 from edgetrain.cli.display import int8, scores
-from edgetrain.cli.display.verdicts import note_verdict
+from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import TaskArgument, VersionOption
 from edgetrain.common.text.printable import printable
@@ -63,12 +63,18 @@ def list_(
             version.version,
             version.created_at,
             scores.listed(version.metrics, version.lineage.get(METRICS_DEVIATION), version.client_means),
-            version.lineage.get("run_id") or version.lineage.get("source"),
+            _name_origin(version),
             _describe_state(version),
         )
         for version in versions
     ]
     console.table(("task", "version", "published", "scores", "from", ""), rows, right=("version",))
+
+
+def _name_origin(version: "ModelVersion") -> str | None:
+    if "weights_of" in version.lineage:
+        return f"version {version.lineage['weights_of']}, with other thresholds"
+    return version.lineage.get("run_id") or version.lineage.get("source")
 
 
 def _describe_state(version: "ModelVersion") -> str:
@@ -87,6 +93,8 @@ def _lineage_value(name: str, value: object) -> object:
         return f"{value:.4f}, the noise that sites have added to the metrics"
     if name == "cohort_epsilon":
         return f"{value:.3g}, for those who know who was drawn"
+    if name in ("thresholds", "task_thresholds") and isinstance(value, dict):
+        return ", ".join(f"{printable(label)}={threshold:g}" for label, threshold in value.items()) or "none"
     return f"{value:.3g}" if name in ("epsilon", "example_epsilon") else value
 
 
@@ -115,7 +123,7 @@ def show(
         *(
             (name, _lineage_value(name, value))
             for name, value in document.lineage.items()
-            if name not in ("privacy", "example_uses", "quality", "assessment", CLIENT_MEANS)
+            if name not in ("privacy", "example_uses", "quality", "assessment", "probabilities", CLIENT_MEANS)
         ),
     ]
     console.table(("", ""), facts)
@@ -123,6 +131,7 @@ def show(
         console.table(("privacy of", "state", "why"), [(one.name, one.state, one.why) for one in document.privacy])
     console.table(("file", "bytes", "SHA-256"), [(f.name, f.size, f.sha256) for f in document.files], right=("bytes",))
     note_verdict(document.verdict)
+    note_trades(document.verdict)
     if document.monitoring is not None:
         console.result(" ".join(printable(document.monitoring.summary).split()))
         if document.monitoring.drift:
@@ -243,6 +252,7 @@ def access(
 
 
 group.command("import-pretrained")(import_pretrained.import_pretrained)
+group.command("choose-thresholds")(choose_thresholds.choose_thresholds)
 group.command()(promote.promote)
 group.command()(rollout.rollout)
 group.command()(rollout.rollback)

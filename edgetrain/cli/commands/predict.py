@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
-from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder
 from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import shortened
@@ -45,6 +45,7 @@ def predict(
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="File for the predictions.", show_default="standard output")
     ] = None,
+    threshold: ThresholdOption = None,
     options: DataOptions,
     deployment: "Deployment",
     as_json: bool,
@@ -79,9 +80,9 @@ def predict(
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
     batches: Iterable[predictions.Predictions]
     if is_folder:
-        batches = predictions.predict_in_batches(folder, rows)
+        batches = predictions.predict_in_batches(folder, rows, threshold or None)
     else:
-        batches = deployment.models.predict_in_batches(model, rows, version=version)
+        batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
     if as_json:
         batches = [found := predictions.join_predictions(batches)]
     # Nothing is printed before the whole input has been read: an error refuses all of it.

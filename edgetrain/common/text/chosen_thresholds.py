@@ -7,7 +7,9 @@ from numbers import Real
 from typing import Any, Final
 
 from edgetrain.common.text.class_settings import number_classes, parse_thresholds
-from edgetrain.contracts.probabilities import normalize_thresholds
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.contracts.probabilities import name_thresholds, normalize_thresholds
 from edgetrain.errors import TaskInvalid, UsageError
 
 NUMBER: Final = re.compile(r"(?P<digits>[-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\s*(?P<percent>%)?", re.IGNORECASE)
@@ -16,14 +18,24 @@ SEPARATOR: Final = re.compile(r"(?<=[\d%])\s*[,;](?=[^,;]+=)")
 EXPECTED: Final = "a class with a probability, such as fails=0.1 or fails=10%"
 
 
-def read_chosen_thresholds(given: Any, labels: Sequence[str], rare: str | None) -> dict[str, float]:
-    """Return the thresholds that are `given`, by the names in `labels`.
+def choose_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | None = None) -> tuple[float, ...]:
+    """Return the threshold of each of a model's classes, with those that are `given`. See `name_chosen_thresholds`."""
+    return replace_thresholds(model.labels, model.thresholds, name_chosen_thresholds(model, given, rare))
 
-    They are a mapping by class, a text such as `fails=0.1`, or several texts. A number alone is for the `rare` one of two classes.
+
+def name_chosen_thresholds(model: TaskSpec | ModelInterface, given: Any, rare: str | None = None) -> dict[str, float]:
+    """Return the thresholds that are `given`, by the names of the model's classes.
+
+    They are a mapping by class, a text such as `fails=0.1`, or several texts. A number alone is for the `rare` one of two classes, by
+    default that with the lower threshold.
 
     Raises:
-        UsageError: a class or a number is invalid, or a number lacks its class.
+        UsageError: the model is not a classifier, a class or a number is invalid, or a number lacks its class.
     """
+    labels = model.labels
+    if model.kind != "classification" or len(labels) < 2:
+        raise UsageError(f"thresholds are for models that choose one of their named classes, and {model.task} does not")
+    rare = rare or next(iter(name_thresholds(labels, model.thresholds)), None)
     pairs: list[tuple[Any, Any]] = []
     if isinstance(given, Mapping):
         pairs += given.items()

@@ -7,6 +7,7 @@ from edgetrain.common.text.figures import format_apart, format_decimal, name_met
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
 from edgetrain.contracts.metrics import BASELINES, TEST_PART, main_metric
+from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.onnx_checks import is_warning
@@ -89,7 +90,8 @@ def allows_change(change: InterfaceChange | None, *, is_accepted: bool | None) -
 
 def find_test_data(manifest: Manifest) -> str | None:
     """Return the id of the imported data set on whose test set a version's metrics were measured, without noise. Otherwise None."""
-    quality, dataset = read_quality_of(manifest), manifest.lineage.get("dataset_id")
+    quality = read_quality_of(manifest)
+    dataset = manifest.lineage.get(TEST_DATASET, manifest.lineage.get("dataset_id"))
     if quality is None:
         is_in_cloud = not manifest.has_trainer and not is_private(manifest) and "sites" not in manifest.lineage
     else:

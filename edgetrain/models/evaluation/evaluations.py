@@ -16,6 +16,7 @@ from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.comparison import compare_metrics
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_remarks
+from edgetrain.models.evaluation.probabilities import list_threshold_remarks
 from edgetrain.models.evaluation.verdicts import SPENDS_MORE, add_history, append_caveats, is_clearly_better, verdict_of
 
 CHANGED: Final = (
@@ -60,6 +61,8 @@ def describe_evaluation(
         remarks += verdict.remarks
     else:  # a stronger model is not the remedy
         remarks += list_omission_remarks(quality, spec.task, is_noisy=deviation is not None)
+        if isinstance(quality, Assessment):
+            remarks += list_threshold_remarks(quality.thresholds, quality)
     if published is not None and published.is_private and (advice or changed in remarks):
         remarks.append(SPENDS_MORE)
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}

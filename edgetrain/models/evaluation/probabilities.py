@@ -23,11 +23,13 @@ def format_threshold(threshold: float) -> str:
     return f"{threshold:.3g}" if threshold < 0.999 else f"{threshold:.6g}"
 
 
-def describe_thresholds(thresholds: Mapping[str, float]) -> str:
-    """Return the sentence that says how a model with these thresholds, the lowest first, chooses its class."""
-    label, lowest = next(iter(thresholds.items()))
+def describe_thresholds(thresholds: Mapping[str, float], rare: str | None = None) -> str:
+    """Say how a model with these thresholds, the lowest first, chooses its class. Of two classes, name the `rare` one."""
+    if not thresholds:
+        return "It answers the most likely class."
     if len(thresholds) == 2:
-        return f'It answers "{label}" from a probability of {format_threshold(lowest)} on.'
+        label = rare if rare is not None and rare in thresholds else next(iter(thresholds))
+        return f'It answers "{label}" from a probability of {format_threshold(thresholds[label])} on.'
     named = [f'{format_threshold(value)} for "{name}"' for name, value in thresholds.items()]
     ending = ", and no lower ones for the others" if len(named) > MAX_NAMED_CLASSES else ""
     return (
@@ -40,11 +42,12 @@ def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | 
     """Return what a verdict says about a model's thresholds; nothing if it answers the most likely class."""
     if not thresholds:
         return ()
-    remarks = [f"{describe_thresholds(thresholds)} {NEXT_STEP}"]
+    rare = found.trades[0].label if found is not None and found.trades else None
+    remarks = [f"{describe_thresholds(thresholds, rare)} {NEXT_STEP}"]
     if found is not None and found.classes and not found.trades and found.tested_by in ("sites", "devices"):
         remarks.append(
             f"The counts of the {found.tested_by} give no table of other thresholds, which needs two classes, the metric `auc` and enough "
-            f"examples. They measure another threshold if `edgetrain evaluate` names it, and the {found.tested_by}."
+            f"examples. They measure one if `edgetrain evaluate` gets `--threshold` and `--{found.tested_by}`."
         )
     return tuple(remarks)
 

@@ -9,7 +9,7 @@ from edgetrain.contracts import Manifest, MetricSpread, metric_of
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
-from edgetrain.contracts.probabilities import THRESHOLDS
+from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.verdicts import Verdict
@@ -20,7 +20,11 @@ from edgetrain.models.evaluation.omissions import (
     list_omission_caveats,
     list_omission_remarks,
 )
-from edgetrain.models.evaluation.probabilities import list_threshold_remarks, warn_of_miscalibration
+from edgetrain.models.evaluation.probabilities import (
+    describe_thresholds,
+    list_threshold_remarks,
+    warn_of_miscalibration,
+)
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
 #: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
@@ -33,6 +37,12 @@ SPENDS_MORE: Final = (
 #: Noise grows with the rounds, so more of them seldom help.
 PRIVATE_REMEDY: Final = (
     "more training examples, a larger epsilon, or for numbers a new task with `--bounds` that fit them better"
+)
+UNMEASURED_THRESHOLDS: Final = (
+    "Its thresholds were not measured: `edgetrain evaluate --data` shows what they find in files of your own."
+)
+CHOSEN_THRESHOLDS: Final = (
+    "An operator has chosen its thresholds. Versions that continue from it keep them, until the task's own change."
 )
 
 
@@ -118,7 +128,7 @@ def read_published_result(manifest: Manifest, *, is_imported: bool = True) -> Pu
 def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdict | None:
     """Return the verdict on a published version. `quality` has its run's whole results, of which the lineage has a part."""
     lineage = manifest.lineage
-    return verdict_of(
+    verdict = verdict_of(
         manifest.metrics,
         quality or read_quality_of(manifest),
         is_federated=lineage.get("architecture") == "federated",
@@ -128,6 +138,20 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
         task=manifest.task,
         thresholds=lineage.get(THRESHOLDS),
     )
+    if WEIGHTS_OF in lineage and MEASURED_IN not in lineage:
+        verdict = verdict or Verdict(is_poor=False, summary=describe_thresholds(lineage.get(THRESHOLDS, {})))
+        verdict = append_caveats(verdict, [UNMEASURED_THRESHOLDS])
+    if verdict is None or TASK_THRESHOLDS not in lineage:
+        return verdict
+    return verdict.model_copy(update={"remarks": (*verdict.remarks, CHOSEN_THRESHOLDS)})
+
+
+def find_rare_class(manifest: Manifest) -> str | None:
+    """Return a version's rare class, by its test examples, or else by the thresholds of its task. None: its own thresholds have to tell."""
+    found = read_quality_of(manifest)
+    if isinstance(found, Assessment) and found.rare_class is not None:
+        return found.rare_class
+    return next(iter(manifest.lineage.get(TASK_THRESHOLDS, {})), None)
 
 
 def is_private(manifest: Manifest) -> bool:

@@ -16,18 +16,24 @@ import numpy as np
 
 from edgetrain import keys, limits
 from edgetrain.common.array_types import Array
-from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, ServedPointer, TaskSpec
+from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy
 from edgetrain.inputs.encoders import EncodedInputs
 from edgetrain.inputs.tables.examples import Form
+from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.models.inference.answers import Answers, parse_answers
 from edgetrain.models.inference.counting import MeasuredExamples, Monitor
 from edgetrain.models.inference.interfaces import read_served_interface
 from edgetrain.models.inference.predictor import open_encoder
 from edgetrain.models.inference.reading import NPY
-from edgetrain.sdk.models.predictions import Predictions, answer_in_batches, join_predictions
+from edgetrain.sdk.models.predictions import (
+    Predictions,
+    answer_in_batches,
+    join_predictions,
+    replace_answers_thresholds,
+)
 from edgetrain.server.setup.pretrained import FIRST_VERSION
 from edgetrain.server.state.central.endpoints import SageMakerEndpoints, not_promoted
 from edgetrain.storage.base import ObjectStore, find_record
@@ -49,8 +55,10 @@ class _OtherVersion(Exception):
         self.version = version
 
 
-def predict_at_endpoint(models: ObjectStore, endpoints: SageMakerEndpoints, task: str, data: Any) -> Predictions:
-    """Return the answers of a task's live version. They all come from one version.
+def predict_at_endpoint(
+    models: ObjectStore, endpoints: SageMakerEndpoints, task: str, data: Any, thresholds: Any = None
+) -> Predictions:
+    """Return the answers of a task's live version. They all come from one version. The caller's `thresholds` are applied here.
 
     Raises:
         ModelNotFound: no version has been promoted.
@@ -67,7 +75,12 @@ def predict_at_endpoint(models: ObjectStore, endpoints: SageMakerEndpoints, task
         form = Form.from_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
         reference = find_record(models, keys.model_file(task, version, keys.REFERENCE_FILE), Reference)
         monitor = Monitor(interface, form.columns if form else None, reference)
-        ask = partial(_answers, endpoints, interface, version, monitor)
+        manifest_key = keys.model_file(task, version, keys.MANIFEST_FILE)
+        manifest = None if thresholds is None else find_record(models, manifest_key, Manifest)
+        rare = None if manifest is None else find_rare_class(manifest)
+        ask = replace_answers_thresholds(
+            partial(_answers, endpoints, interface, version, monitor), interface, thresholds, rare
+        )
         try:
             return replace(
                 join_predictions(answer_in_batches(open_encoder(interface, form), data, ask)), version=version

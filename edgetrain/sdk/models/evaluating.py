@@ -16,6 +16,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.delivery import NO_FILES, Delivery
 from edgetrain.common.options import flag
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.paths import from_home
 from edgetrain.contracts import LABEL_COLUMN, Manifest, TaskSpec
@@ -45,7 +46,7 @@ from edgetrain.models.detection.centres import MIN_SCORE
 from edgetrain.models.detection.findings import findings_in
 from edgetrain.models.evaluation.evaluations import describe_evaluation, describe_findings, join_evaluations
 from edgetrain.models.evaluation.onnx_checks import describe_difference
-from edgetrain.models.evaluation.verdicts import read_published_result
+from edgetrain.models.evaluation.verdicts import find_rare_class, read_published_result
 from edgetrain.models.inference.counting import Monitor
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.outliers import describe_outliers
@@ -55,7 +56,7 @@ from edgetrain.models.runtime.metrics.tallies import assess_on, assess_tally, me
 from edgetrain.models.runtime.own_data import Reader, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.trainers.program import TrainerProgram, load_program
-from edgetrain.sdk.argument_types import LabelledLike
+from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
 from edgetrain.sdk.arguments.arrays import name_parts
 from edgetrain.sdk.arguments.data_options import attach_options, check_frame_options, merge_options
 from edgetrain.sdk.arguments.keywords import EvaluateOptions
@@ -80,13 +81,18 @@ NO_HOLD_OUT: Final = HoldOut(0, 0)
 
 @word_for_python()
 def evaluate(
-    model: str | Path, data: LabelledLike | None = None, **options: Unpack[EvaluateOptions]
+    model: str | Path,
+    data: LabelledLike | None = None,
+    *,
+    thresholds: ThresholdsLike | None = None,
+    **options: Unpack[EvaluateOptions],
 ) -> EvaluationDocument:
     """Measure a model on labelled data, on this machine. If the files have their own test part, only that is used.
 
     Args:
         model: The folder of a downloaded version, or that of a simulation. A trainer's file has to be in the current folder.
         data: A folder or a file in any format of an import, a DataFrame or one for each client, or `DataOptions`.
+        thresholds: As in `edgetrain.predict`.
         **options: Those of `DataOptions` that name the data or say how to read them, such as `label_column` and `labels_from`.
 
     Raises:
@@ -100,7 +106,10 @@ def evaluate(
         )
     buckets = folder / "data", folder / "models"
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
-    return join_evaluations(evaluate_folder(found[0].parent, attach_options(data, options), folder, trained=trained)[0])
+    labelled = attach_options(data, options)
+    return join_evaluations(
+        evaluate_folder(found[0].parent, labelled, folder, trained=trained, thresholds=thresholds)[0]
+    )
 
 
 def evaluate_folder(
@@ -110,11 +119,13 @@ def evaluate_folder(
     trainer_file: Path | None = None,
     trained: TrainingData | None = None,
     related: Sequence[TaskSpec] = (),
+    thresholds: ThresholdsLike | None = None,
 ) -> tuple[Evaluation, OnnxCheck | None]:
     """Measure the version whose files are in a folder, and also return the finding about a trainer's `model.onnx`.
 
     `exported` is the folder that may have this graph, or the exporter of a deployment's version. `trained` has its training data.
     The files are labelled as for the first of the `related` models, and may also have classes of the others.
+    `thresholds` replace the version's own.
     """
 
     def read(name: str) -> bytes:
@@ -129,6 +140,10 @@ def evaluate_folder(
     manifest = parse_record(read(keys.MANIFEST_FILE), keys.MANIFEST_FILE, Manifest) if has_manifest else None
     version = None if manifest is None else manifest.version
     published = None if manifest is None else read_published_result(manifest, is_imported=False)
+    if thresholds is not None:
+        rare = None if manifest is None else find_rare_class(manifest)
+        spec = spec.with_thresholds(choose_thresholds(spec, thresholds, rare))
+        published = None  # other thresholds have given that result
     check, parts = None, list[ClientPart]()
     if spec.trainer is None and (folder / keys.MODEL_FILE).is_file():
         labelled, x, y, notes, clients = _read_with_related_labels(spec, related, data, parts)
@@ -147,6 +162,7 @@ def evaluate_folder(
         program: Program | None = _load_changed_trainer(spec, trainer_file, exported)
         with quiet():  # LiteRT prints a greeting
             program = program or load_program(read(spec.program_file), spec, delivery)
+        program.spec = program.spec.with_thresholds(spec.thresholds)  # a changed trainer's file has the task's
         weights = decode_as_views(read(keys.WEIGHTS_FILE))
         labelled, tested, notes, clients = _read_for_program(program, related, data, parts)
         min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE

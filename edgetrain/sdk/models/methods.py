@@ -10,7 +10,7 @@ from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.session import Session
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
     from edgetrain.sdk.models.predictions import Predictions
@@ -52,7 +52,14 @@ class PredictionMethods:
         self._check_endpoint(task)
         return detect_at_endpoint(self._session, task, read_image_bytes(image), min_score, max_detections)
 
-    def predict(self, task: str | Path, data: "RowsLike", **options: "Unpack[PredictOptions]") -> "Predictions":
+    def predict(
+        self,
+        task: str | Path,
+        data: "RowsLike",
+        *,
+        thresholds: "ThresholdsLike | None" = None,
+        **options: "Unpack[PredictOptions]",
+    ) -> "Predictions":
         """Return the answers of a task's live version, as `edgetrain.predict` does on this machine, and its `version`.
 
         This calls the endpoint with your AWS permissions, so it needs no user of the API. A large input is sent in several requests.
@@ -60,6 +67,7 @@ class PredictionMethods:
         Args:
             task: The task's name or file.
             data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, images' files or bytes, or a folder.
+            thresholds: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.predict`.
 
         Raises:
@@ -72,7 +80,7 @@ class PredictionMethods:
         name = self._session.resolve_task_name(task)
         self._check_endpoint(name)
         return predict_at_endpoint(
-            self._session.federation.models, self._session.endpoints, name, attach_options(data, options)
+            self._session.federation.models, self._session.endpoints, name, attach_options(data, options), thresholds
         )
 
     def _check_endpoint(self, task: str) -> None:

@@ -14,15 +14,19 @@ import numpy.typing as npt
 from edgetrain import keys
 from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.quiet import quiet
+from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, UNFIT
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
 from edgetrain.inputs.examples import SPAN_FIELDS
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
+from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
@@ -30,9 +34,10 @@ from edgetrain.sdk.arguments.data_options import attach_options
 from edgetrain.sdk.models.inputs import read_parts
 from edgetrain.sdk.models.recording_notes import RecordingNotes
 from edgetrain.sdk.wording.boundary import word_for_python
+from edgetrain.storage.base import parse_record
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
 
 #: Characters that end a cell or a row, or control a terminal.
@@ -115,22 +120,32 @@ class Predictions:
 
 
 @word_for_python()
-def predict(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> Predictions:
+def predict(
+    model: str | Path,
+    rows: "RowsLike",
+    *,
+    thresholds: "ThresholdsLike | None" = None,
+    **options: "Unpack[PredictOptions]",
+) -> Predictions:
     """Apply a model to new rows, arrays, images, logs or sounds, on this machine. They are read and encoded as its training data were.
 
     Args:
         model: The folder of a downloaded version, of a simulation, or of a device. If a device runs several tasks, add `/tasks/TASK`.
         rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
             `.npz` file; the file or the bytes of an image or a sound, or a list of them; or a folder of such files. It needs no labels.
+        thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for the rare one of two classes. The classes that
+            are left out share the rest of 1 in their present proportions.
         **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
 
     Raises:
         UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
     """
-    return join_predictions(predict_in_batches(model, attach_options(rows, options)))
+    return join_predictions(predict_in_batches(model, attach_options(rows, options), thresholds))
 
 
-def predict_in_batches(model: str | Path, rows: "RowsLike") -> Iterator[Predictions]:
+def predict_in_batches(
+    model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None
+) -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
     folder, version = _find_device_version(model) or (_find_model_folder(model), None)
     try:
@@ -138,8 +153,29 @@ def predict_in_batches(model: str | Path, rows: "RowsLike") -> Iterator[Predicti
             predictor = Predictor(folder, in_batches=True)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
-    batches = answer_in_batches(predictor.encoder, rows, predictor.answer_examples)
+    rare = None
+    if thresholds is not None and (manifest := folder / keys.MANIFEST_FILE).is_file():
+        rare = find_rare_class(parse_record(manifest.read_bytes(), keys.MANIFEST_FILE, Manifest))
+    answer = replace_answers_thresholds(predictor.answer_examples, predictor.interface, thresholds, rare)
+    batches = answer_in_batches(predictor.encoder, rows, answer)
     return (replace(batch, version=version) for batch in batches)
+
+
+def replace_answers_thresholds(
+    answer: Callable[[EncodedInputs], Answers],
+    interface: ModelInterface,
+    thresholds: "ThresholdsLike | None",
+    rare: str | None,
+) -> Callable[[EncodedInputs], Answers]:
+    """Return a function that gives the answers of `answer`, but decides their classes by the caller's `thresholds`, if there are any.
+
+    Raises:
+        UsageError: they do not fit the model with this `interface`.
+    """
+    if thresholds is None:
+        return answer
+    chosen = interface.model_copy(update={"thresholds": choose_thresholds(interface, thresholds, rare)})
+    return lambda examples: replace(answer(examples), interface=chosen)
 
 
 def _find_device_version(model: str | Path) -> tuple[Path, int] | None:
@@ -178,17 +214,21 @@ def _find_model_folder(model: str | Path) -> Path:
     return found[0].parent
 
 
-def predict_from_files(files: Mapping[str, bytes], rows: Any) -> Predictions:
+def predict_from_files(
+    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None
+) -> Predictions:
     """Do the same as `predict` with a version's files in memory."""
-    return join_predictions(predict_batches_from_files(files, rows))
+    return join_predictions(predict_batches_from_files(files, rows, thresholds))
 
 
-def predict_batches_from_files(files: Mapping[str, bytes], rows: Any) -> Iterator[Predictions]:
+def predict_batches_from_files(
+    files: Mapping[str, bytes], rows: Any, thresholds: "ThresholdsLike | None" = None
+) -> Iterator[Predictions]:
     """Do the same as `predict_in_batches` with a version's files in memory."""
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         for name, body in files.items():
             Path(folder, name).write_bytes(body)
-        yield from predict_in_batches(folder, rows)
+        yield from predict_in_batches(folder, rows, thresholds)
 
 
 def answer_in_batches(

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
     from edgetrain.contracts.devices import RolloutDocument
     from edgetrain.contracts.verdicts import Comparison
-    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.documents import (
         AccessDocument,
@@ -141,15 +141,27 @@ class Models:
         return DownloadDocument(task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files)
 
     def predict(
-        self, task: str | Path, rows: "RowsLike", *, version: int | None = None, **options: "Unpack[PredictOptions]"
+        self,
+        task: str | Path,
+        rows: "RowsLike",
+        *,
+        version: int | None = None,
+        thresholds: "ThresholdsLike | None" = None,
+        **options: "Unpack[PredictOptions]",
     ) -> "Predictions":
         """Apply a version to raw input, on this machine, as `edgetrain.predict` does."""
         from edgetrain.sdk.models.predictions import join_predictions
 
-        return join_predictions(self.predict_in_batches(task, rows, version=version, **options))
+        return join_predictions(self.predict_in_batches(task, rows, version=version, thresholds=thresholds, **options))
 
     def predict_in_batches(
-        self, task: str | Path, rows: "RowsLike", *, version: int | None = None, **options: "Unpack[PredictOptions]"
+        self,
+        task: str | Path,
+        rows: "RowsLike",
+        *,
+        version: int | None = None,
+        thresholds: "ThresholdsLike | None" = None,
+        **options: "Unpack[PredictOptions]",
     ) -> Iterator["Predictions"]:
         """Yield the result of `predict` in pieces, so that a long table, log or sound needs bounded memory."""
         from edgetrain.contracts import TaskSpec
@@ -175,7 +187,30 @@ class Models:
             files = fetch_version_files(self._session.federation, manifest, list_needed_files(manifest))
             if keys.SPEC_FILE in files and parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec).is_standalone:
                 files |= fetch_version_files(self._session.federation, manifest, [keys.WEIGHTS_FILE])
-        return (replace(batch, version=manifest.version) for batch in predict_batches_from_files(files, rows))
+        files = {**files, keys.MANIFEST_FILE: manifest.model_dump_json().encode()}
+        batches = predict_batches_from_files(files, rows, thresholds)
+        return (replace(batch, version=manifest.version) for batch in batches)
+
+    def choose_thresholds(
+        self,
+        task: str | Path,
+        thresholds: "ThresholdsLike",
+        *,
+        version: int | None = None,
+        sites: str | Sequence[str] | None = None,
+        devices: int | None = None,
+    ) -> "ModelVersion":
+        """Publish a classifier's weights with other thresholds, as a new version that can be promoted or rolled out. Nothing is trained.
+
+        `thresholds` are as in `edgetrain.predict`. They are measured on the imported test set, or at the `sites`, or on so many
+        `devices`. If that is impossible or would cost privacy, the new version keeps only the metrics that need no thresholds.
+        """
+        from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
+        from edgetrain.sdk.models.registry import describe_model
+
+        where = {name: value for name, value in (("sites", sites), ("devices", devices)) if value is not None}
+        manifest = publish_thresholds(self._session, self._find(task, version), thresholds, where)
+        return describe_model(self._session.federation, manifest)
 
     def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":
         """Compare a version's stored files with its manifest. The result is `intact` if all are equal."""

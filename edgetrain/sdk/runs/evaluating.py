@@ -8,15 +8,18 @@ from typing import Any, Literal
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
+from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.turnout import describe_missing
 from edgetrain.contracts import Manifest, ProgramPointer, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.errors import UsageError
 from edgetrain.models.evaluation.evaluations import join_evaluations
-from edgetrain.sdk.argument_types import LabelledLike
+from edgetrain.models.evaluation.verdicts import find_rare_class
+from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
 from edgetrain.sdk.models.registry import find_model, stage_version
 from edgetrain.sdk.privacy.evaluations import warn_of_evaluation
+from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.runs.inputs import WantedRun
 from edgetrain.sdk.runs.planning import site_needs
 from edgetrain.sdk.runs.public import Run
@@ -26,6 +29,7 @@ from edgetrain.sdk.session import Session, format_task_argument
 from edgetrain.server.comparison.measuring import read_result
 from edgetrain.server.state.live_version import require_live_version
 from edgetrain.server.state.starting import start_or_resume
+from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.validation.inputs import parse_input
 from edgetrain.storage.base import ObjectStore, find_record, read_record
 from edgetrain.storage.failures import code_of
@@ -37,6 +41,7 @@ def evaluate_versions(
     version: int | Literal["live"] | Sequence[int | Literal["live"]] | None,
     data: LabelledLike | None,
     where: Mapping[str, Any],
+    thresholds: ThresholdsLike | None = None,
 ) -> EvaluationDocument:
     """See `Deployment.evaluate`. `where` has the fields of a run's input that the user has given."""
     numbers: list[Any] = [*version] if isinstance(version, list | tuple) else [version]
@@ -54,10 +59,25 @@ def evaluate_versions(
         )
     name = session.resolve_task_name(task)
     manifests = [find_model(session.federation, name, number) for number in numbers]
+    if thresholds is not None:  # so that a number alone means the same class in both versions
+        spec = require_own_spec(session.federation.models, manifests[0])
+        thresholds = name_chosen_thresholds(spec, thresholds, find_rare_class(manifests[0]))
+        where = {**where, "thresholds": thresholds}
     if data is None:
         return join_evaluations(*(_evaluate_in_run(session, manifest, where) for manifest in manifests))
     related = _read_specs(session.federation.models, manifests)
-    return join_evaluations(*(_evaluate_here(session, manifest, task, data, related) for manifest in manifests))
+    return join_evaluations(
+        *(_evaluate_here(session, manifest, task, data, related, thresholds) for manifest in manifests)
+    )
+
+
+def require_own_spec(models: ObjectStore, manifest: Manifest) -> TaskSpec:
+    """Return the `task.json` of a version that is to get other thresholds. Raises `UsageError` for a pretrained detector."""
+    if (spec := read_own_spec(models, manifest)) is None:
+        raise UsageError(
+            f"thresholds are for models that choose one of their named classes, and {manifest.task} does not"
+        )
+    return spec
 
 
 def _read_specs(models: ObjectStore, manifests: Sequence[Manifest]) -> list[TaskSpec]:
@@ -69,7 +89,12 @@ def _read_specs(models: ObjectStore, manifests: Sequence[Manifest]) -> list[Task
 
 
 def _evaluate_here(
-    session: Session, manifest: Manifest, task: str | Path, data: LabelledLike, related: Sequence[TaskSpec]
+    session: Session,
+    manifest: Manifest,
+    task: str | Path,
+    data: LabelledLike,
+    related: Sequence[TaskSpec],
+    thresholds: ThresholdsLike | None,
 ) -> Evaluation:
     from edgetrain.sdk.models.evaluating import evaluate_folder
     from edgetrain.sdk.models.exports import open_exporter
@@ -82,7 +107,9 @@ def _evaluate_here(
     exporter = open_exporter(session, manifest, format_task_argument(task)) if manifest.has_trainer else None
     with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
         stage_version(session.federation, manifest, Path(folder))
-        evaluation, check = evaluate_folder(Path(folder), data, exporter or Path(folder), file, trained, related)
+        evaluation, check = evaluate_folder(
+            Path(folder), data, exporter or Path(folder), file, trained, related, thresholds
+        )
     try:
         if check is not None:
             store_onnx_check(session.federation.models, manifest, check)
@@ -94,6 +121,13 @@ def _evaluate_here(
 
 
 def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> Evaluation:
+    evaluation = measure_in_run(session, manifest, where).evaluation
+    assert evaluation is not None, "measure_in_run has checked that"  # noqa: S101
+    return evaluation
+
+
+def measure_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> RunDocument:
+    """Measure a version in a run without rounds, whose input also has the fields in `where`. Return the run when it has succeeded."""
     run_input = {"task": manifest.task, "rounds": 0, "base_version": manifest.version, **where}
     if isinstance(sites := run_input.get("sites"), str):
         run_input["sites"] = [site.strip() for site in sites.split(",")]
@@ -107,8 +141,8 @@ def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, A
     run = Run(session, start_or_resume(session.federation, run_input))
     session.reporter.note(f"Run {run.run_id} measures {manifest.task} version {manifest.version}.")
     *_, progress = run.follow()
-    if progress.status != "SUCCEEDED" or (evaluation := run.read().evaluation) is None:
+    if progress.status != "SUCCEEDED" or (document := run.read()).evaluation is None:
         raise run.error()
     if missing := describe_missing(read_result(session.federation, run.run_id).missing_devices):
         session.reporter.note(f"In run {run.run_id}, {missing}.")
-    return evaluation
+    return document

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts.estimates import PlanDocument
     from edgetrain.contracts.evaluations import EvaluationDocument
     from edgetrain.contracts.verdicts import InterfaceChange
-    from edgetrain.sdk.argument_types import LabelledLike
+    from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import EvaluateOptions
     from edgetrain.sdk.documents import (
         TrainingSummary,
@@ -73,6 +73,7 @@ class RunMethods:
         devices: int | None = None,
         secure_aggregation: bool | None = None,
         device_wait_seconds: int | None = None,
+        thresholds: "ThresholdsLike | None" = None,
         **options: "Unpack[EvaluateOptions]",
     ) -> "EvaluationDocument":
         """Measure a version without training it, by default on the imported test set, and wait for the results.
@@ -85,6 +86,7 @@ class RunMethods:
             devices: The number of devices that do.
             secure_aggregation: Whether sites or devices mask their counts. Default: if their policies require it.
             device_wait_seconds: How long the run waits for them.
+            thresholds: As in `edgetrain.predict`.
             **options: The data options of `edgetrain.evaluate`.
 
         Raises:
@@ -98,7 +100,7 @@ class RunMethods:
         where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
         where |= {"device_wait_seconds": device_wait_seconds}
         given = {name: value for name, value in where.items() if value is not None}
-        return evaluate_versions(self._session, task, version, attach_options(data, options), given)
+        return evaluate_versions(self._session, task, version, attach_options(data, options), given, thresholds)
 
     def run(self, run_id: str) -> Run:
         """Return a run that was started before, in any way."""

@@ -120,6 +120,10 @@ class Run:
             federation.models, keys.program_file(run.model.task, run.program_id, keys.SPEC_FILE), TaskSpec
         )
         refuse_deleted_version(federation.models.get, run.model.task, run.model.version or 0)
+        published = keys.model_file(run.model.task, run.model.version or 0, keys.SPEC_FILE)
+        spec = spec.with_thresholds(
+            read_record(federation.models, published, TaskSpec).thresholds
+        )  # perhaps an operator's
         weights = decode(read_verified(federation.models, str(run.model.key), str(run.model.sha256)))
         exporter = None
         if spec.trainer is not None:

@@ -28,6 +28,7 @@ from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     import keras
     from matplotlib.figure import Figure
 
-    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.argument_types import RowsLike, ThresholdsLike
     from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
@@ -205,7 +206,8 @@ class Result:
         with update_folder(place) as update:
             spec = (self._spec.model_dump_json(indent=2) + "\n").encode()
             write_files(update.staged, {keys.SPEC_FILE: spec, **self._reference})
-            update.obsolete.append(keys.REFERENCE_FILE)
+            update.obsolete.extend((keys.REFERENCE_FILE, keys.THRESHOLDS_FILE))
+            state_thresholds(update.staged)
             failure = exporter.stage(self._trained, place, update)
         if failure is not None:
             raise failure
@@ -219,14 +221,20 @@ class Result:
             )
         return self._exporter
 
-    def predict(self, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> "Predictions":
+    def predict(
+        self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
+    ) -> "Predictions":
         """Apply the final model to raw input, as `edgetrain.predict` does. A trainer has to export a `model.onnx`."""
+        from edgetrain.common.text.chosen_thresholds import name_chosen_thresholds
         from edgetrain.sdk.models.predictions import predict_from_files
 
         rows = attach_options(rows, options)
+        if thresholds is not None:
+            found = None if self.verdict is None else self.verdict.assessment
+            thresholds = name_chosen_thresholds(self._spec, thresholds, None if found is None else found.rare_class)
         if self._exporter is not None:
             self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
-            return predict_from_files(self._runnable | self._reference, rows)
+            return predict_from_files(self._runnable | self._reference, rows, thresholds)
         if self._frozen is None:
             raise UsageError(f"this version of task {self._spec.task} has no {keys.MODEL_FILE}")
         files = {
@@ -237,7 +245,7 @@ class Result:
         if self._spec.is_standalone:
             files[keys.WEIGHTS_FILE] = encode(self._trained)
         return predict_from_files(
-            files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows
+            files if self._detector is None else {**files, keys.DETECTOR_FILE: self._detector}, rows, thresholds
         )
 
     def plot(self, path: str | Path | None = None) -> "Figure":

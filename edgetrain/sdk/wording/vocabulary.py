@@ -57,7 +57,7 @@ CALLS: Final[Mapping[Role, Mapping[str, str]]] = {
         "runs resume": "deployment.run({}).resume()",
         "trainings list": "deployment.trainings({})",
         **_name_methods("deployment.models", "models", "list show download access import-pretrained"),
-        **_name_methods("deployment.models", "models", "promote rollout rollback"),
+        **_name_methods("deployment.models", "models", "choose-thresholds promote rollout rollback"),
         **_name_methods("deployment.devices", "devices", "list enrol revoke clients restore"),
         **_name_methods("deployment.sites", "sites", "list invite describe program restore remove"),
         **_name_methods("deployment.users", "users", "list add remove"),
@@ -82,6 +82,7 @@ SHARED: Final = {
     **{flag(name): Keyword(name, "True") for name in ("baselines", "public")},
     "--no-baselines": Keyword("baselines", "False"),
     "--without-counts": Keyword("needs_counts", "False"),
+    "--threshold": Keyword("thresholds"),
     "--lift": Keyword("epsilon", "None"),
 }
 #: Options that have another name in Python, if the running call has that parameter.

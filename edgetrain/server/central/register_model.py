@@ -18,12 +18,15 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.tasks import Thresholds
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.models.evaluation.comparison import Decision
+from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.raw_inputs import complete_spec, name_reference_columns
 from edgetrain.server.central.ending import AWAITS_STAGES
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.rounds.shared import Clock, RoundStores
+from edgetrain.server.state.threshold_versions import drop_answer_counts
 from edgetrain.storage.base import parse_record, read_record, write_record
 
 
@@ -43,7 +46,8 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
             for entry in trained.listed.files
             if "/" not in entry.name
         }
-        bodies |= _complete_files(stores, training, bodies)
+        spec = parse_record(bodies[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
+        bodies |= _complete_files(stores, training, spec, bodies, scored.thresholds)
         bodies[keys.ARCHIVE_FILE] = trained.archive
         files = tuple(_store(stores, training.task, version, name, body) for name, body in sorted(bodies.items()))
         golden, doubt_score = trained.listed.golden, trained.listed.doubt_score
@@ -56,6 +60,7 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         metrics=scored.metrics | measured,
         lineage={
             **_lineage(training),
+            **make_threshold_lineage(spec, scored.thresholds),
             **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
             **(scored.quality.to_lineage() if scored.quality else {}),
         },
@@ -76,16 +81,19 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
     )
 
 
-def _complete_files(stores: RoundStores, training: TrainingRecord, bodies: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return the job's `task.json` and `reference.json` with what only the import knows about the data, if that adds anything."""
-    spec = parse_record(bodies[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
+def _complete_files(
+    stores: RoundStores, training: TrainingRecord, spec: TaskSpec, bodies: Mapping[str, bytes], kept: Thresholds | None
+) -> dict[str, bytes]:
+    """Return the job's `task.json` and `reference.json` with what only the import knows, and with `kept` thresholds, if they differ."""
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
-    complete = complete_spec(spec, index)
+    complete = set_thresholds(complete_spec(spec, index), kept)
     if complete == spec:
         return {}
     files = {keys.SPEC_FILE: (complete.model_dump_json(indent=2) + "\n").encode()}
     if keys.REFERENCE_FILE in bodies:
         reference = parse_record(bodies[keys.REFERENCE_FILE], keys.REFERENCE_FILE, Reference)
+        if kept is not None:
+            reference = drop_answer_counts(reference)
         files[keys.REFERENCE_FILE] = name_reference_columns(reference, complete).model_dump_json().encode()
     return files
 

@@ -20,6 +20,7 @@ from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion
+from edgetrain.models.evaluation.kept_thresholds import KeptThresholds, keep_thresholds, set_thresholds
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
 from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_of
@@ -29,6 +30,8 @@ from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.live_comparison import measure_live
 from edgetrain.server.rounds.shared import RoundStores
+from edgetrain.server.state.live_version import read_manifest
+from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.state.version_interfaces import find_change, find_live
 from edgetrain.storage.base import read_record, read_verified, write_record
 
@@ -51,6 +54,8 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         spec = complete_spec(spec, index)
+        kept = _keep_base_thresholds(stores, training, spec)
+        spec = set_thresholds(spec, kept.thresholds)
         measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
         is_detector, shown, objects = spec.kind == "detection", measured, y
         if is_detector and index.validation is not None:
@@ -96,12 +101,22 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         why=decision.why,
         needs_person=decision.needs_person,
         interface_change=change,
-        carried=trained.listed.carried,
+        carried=(*trained.listed.carried, *kept.notes),
+        thresholds=kept.thresholds,
         history=trained.listed.history,
         pictures=worst_images(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
         images_of="test" if shown is measured else "validation",
         quality=None if quality is None else add_caveats(quality, index.list_caveats(training.input.base_version)),
     )
+
+
+def _keep_base_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
+    """Return what becomes of the thresholds of the version that the training has continued, if there is one."""
+    if training.input.base_version is None or spec.kind != "classification":
+        return KeptThresholds()
+    base = read_manifest(stores.models, training.task, training.input.base_version)
+    own = read_own_spec(stores.models, base)
+    return KeptThresholds() if own is None else keep_thresholds(base, own, spec)
 
 
 def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex) -> Quality:

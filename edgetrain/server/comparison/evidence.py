@@ -10,6 +10,7 @@ from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, ReportedRou
 from edgetrain.contracts.assessment import ClientResults
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.contracts.probabilities import WEIGHTS_OF
 from edgetrain.contracts.results import RunQuality
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
 from edgetrain.models.evaluation.verdicts import is_private, read_quality_of
@@ -49,7 +50,7 @@ def read_yardstick(stores: Stores, manifest: Manifest, measured: ReportedRound |
     rounds = manifest.lineage.get("round", 0)
     own = make_yardstick(manifest.metrics, read_quality_of(manifest), _count_training(stores, manifest, run, rounds))
     own = own.model_copy(update={"deviation": manifest.lineage.get(METRICS_DEVIATION) or 0})
-    if measured is None and run is not None:
+    if measured is None and run is not None and WEIGHTS_OF not in manifest.lineage:  # its run had other thresholds
         measured = find_record(stores.runs, keys.reported_round(run.run_id, rounds), ReportedRound)
     if measured is None:
         return own

@@ -162,7 +162,7 @@ def _record_final_quality(
     if stores.runs.find(key) is not None:
         return
     is_measured = run.trainer is None or stores.is_simulated
-    program = programs.get(stores, run.task, run.program_id) if is_measured else None
+    program = programs.get(stores, run.task, run.program_id, run.thresholds) if is_measured else None
     spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
     record_reference(stores, program, spec, run, number)
     if spec.kind == "detection":
@@ -239,7 +239,7 @@ def _evaluate_round(
         cost = None if run.input.budget_dollars is None else compute_running_cost(stores, run, closed, now)
         return EvaluatedRound(closed=closed, metrics={}, evaluated_at=now, cost=cost, is_reported=run.is_reported)
     index = read_run_index(stores, run)
-    program = programs.get(stores, run.task, run.program_id)
+    program = programs.get(stores, run.task, run.program_id, run.thresholds)
     model = drop_auxiliary_tensors(
         weights.decode_as_views(read_verified(stores.runs, closed.next.key, closed.next.sha256))
     )
@@ -301,7 +301,7 @@ def compute_client_tally(
         TaskInvalid: the task's code fails to evaluate the model. The message names the client.
         ModelDiverged: the loss or an output is not finite, or too large. The message names the client.
     """
-    program = programs.get(stores, run.task, run.program_id)
+    program = programs.get(stores, run.task, run.program_id, run.thresholds)
     x, y = _read_examples(stores.data, program, test.key, test.sha256)
     try:
         return tally_of(

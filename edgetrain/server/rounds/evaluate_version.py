@@ -45,7 +45,9 @@ def evaluate_version(stores: RoundStores, programs: ProgramCache, run: RunRecord
     key = keys.reported_round(run.run_id, EVALUATION_ROUND)
     if stores.runs.find(key) is None:
         write_record(stores.runs, key, _measure_version(stores, programs, run, request))
-    if stores.devices is not None:
+    if (
+        stores.devices is not None and run.input.thresholds is None
+    ):  # other thresholds say nothing about the version in use
         _signal_result(stores, stores.devices, run, read_record(stores.runs, key, ReportedRound))
 
 
@@ -172,7 +174,9 @@ def _measure_export(stores: RoundStores, run: RunRecord, spec: TaskSpec, x: Arra
             Path(folder, keys.PROGRAM_FILE).write_bytes(program)
         index = read_run_index(stores, run)
         try:
-            return measure_version(stores.models, manifest, Path(folder), spec, x, y, index, may_scale=False)
+            return measure_version(
+                stores.models, manifest, Path(folder), spec, x, y, index, may_scale=False, chosen=run.input.thresholds
+            )
         except NotComparable as reason:
             raise InvalidRunInput(
                 f"version {manifest.version} cannot be measured in the cloud, because {reason}: "

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from edgetrain import keys
+from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.contracts import (
     TABLE_COLUMNS,
     DetectorSpec,
@@ -35,11 +36,13 @@ from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import fill_template
 from edgetrain.federated.weights import decode_as_views, encode
 from edgetrain.models.detection.centres import MIN_SCORE
+from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
 from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
 from edgetrain.server.rounds.run_thresholds import read_base_thresholds
 from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_privacy
 from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.state.threshold_versions import Measurement, publish_with_thresholds
 from edgetrain.storage.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 
 
@@ -52,7 +55,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     run = read_run_record(stores.runs, request.run_id)
     row = stores.state_table.run(run.run_id)
     if run.input.base_version is not None and run.input.is_evaluation:
-        return _end_evaluation(stores, run, run.input.base_version)
+        return _end_evaluation(stores, run, run.input.base_version, clock)
     last = read_kept_round(stores.runs, run, row.rounds_done)
     # A completed run that got more rounds publishes again.
     owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
@@ -63,13 +66,16 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
     metrics = last.metrics or reported.metrics
-    scores = {} if doubt_score is None else {DOUBT_SCORE: doubt_score}
-    if run.trainer is not None and read_spec(stores, run.task, run.program_id).kind == "detection":
+    spec = read_spec(stores, run.task, run.program_id)
+    scores = make_threshold_lineage(spec, run.thresholds)
+    if doubt_score is not None:
+        scores[DOUBT_SCORE] = doubt_score
+    if run.trainer is not None and spec.kind == "detection":
         scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
     lineage = add_example_lineage(_build_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
-    if run.trains_at_owners and TABLE_COLUMNS in read_spec(stores, run.task, run.program_id).preprocessing:
+    if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
         files.setdefault(keys.REFERENCE_FILE, EMPTY_REFERENCE)  # a constant, which needs no origin in a private run
     version = stores.state_table.claim_version(run.task, owner)
     manifest = Manifest(
@@ -88,14 +94,39 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
 
 
-def _end_evaluation(stores: RoundStores, run: RunRecord, version: int) -> PublishedModel:
-    """Mark a run that only evaluates `version` as succeeded. Nothing is published: the reply names that version."""
-    metrics = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound).metrics
+def _end_evaluation(stores: RoundStores, run: RunRecord, version: int, clock: Clock) -> PublishedModel:
+    """Mark a run that only evaluates `version` as succeeded. The reply names that version, or the new one with the run's thresholds."""
+    reported = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound)
+    metrics = reported.metrics
     result = RowResult(round=EVALUATION_ROUND, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
-    ended = {"status": "SUCCEEDED", "result": result, "error": None, "cause": None}
+    ended: dict[str, Any] = {"status": "SUCCEEDED", "result": result, "error": None, "cause": None}
+    if run.input.publish:
+        version = _publish_thresholds(stores, run, version, reported, clock)
+        ended["model_version"] = version
     stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended))
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, metrics=metrics)
+
+
+def _publish_thresholds(
+    stores: RoundStores, run: RunRecord, version: int, reported: ReportedRound, clock: Clock
+) -> int:
+    """Publish the weights of `version` with the thresholds that the run has measured, and return the new version."""
+    base = read_record(stores.models, keys.model_file(run.task, version, keys.MANIFEST_FILE), Manifest)
+    spec = read_record(stores.models, keys.model_file(run.task, version, keys.SPEC_FILE), TaskSpec)
+    caveats = () if run.measured_as is None else run.measured_as.caveats
+    reported = reported.model_copy(update={"caveats": (*reported.caveats, *caveats)})
+    manifest = publish_with_thresholds(
+        stores.models,
+        stores.state_table,
+        base,
+        spec.with_thresholds(choose_thresholds(spec, run.input.thresholds)),
+        owner=run.run_id,
+        now=datetime.fromtimestamp(clock(), UTC),
+        measurement=Measurement(run.run_id, reported, None if run.is_reported else run.dataset_id),
+    )
+    stores.measures.add("PublishModelPublished")
+    return manifest.version
 
 
 def _set_published_version(row: RunRow, version: int, promote: bool) -> RunRow:
@@ -150,8 +181,11 @@ def _build_version_files(
 
     spec_body = read_built(keys.SPEC_FILE)
     spec = parse_record(spec_body, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
-    if spec.learner is not None and not spec.is_standalone:  # an ordinary network, which earlier devices can run
-        spec_body = (spec.model_copy(update={"learner": None}).model_dump_json(indent=2) + "\n").encode()
+    published = set_thresholds(spec, run.thresholds)
+    if spec.is_solved:  # an ordinary network, which earlier devices can run
+        published = published.model_copy(update={"learner": None})
+    if published != spec:
+        spec_body = (published.model_dump_json(indent=2) + "\n").encode()
     files: dict[str, bytes | ModelPointer] = {
         keys.WEIGHTS_FILE: last.closed.next,
         spec.program_file: read_built(spec.program_file),
@@ -202,7 +236,7 @@ def _build_lineage(
     run: RunRecord,
     last: EvaluatedRound,
     files: Iterable[str],
-    scores: Mapping[str, float],
+    scores: Mapping[str, Any],
     quality: ModelResults | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from edgetrain.errors import MasksRefused
 from edgetrain.federated.sums.omissions import decode_omissions, hide_small_omissions
 from edgetrain.federated.sums.tallies import TallySum, sum_tallies
 from edgetrain.inputs.declarations import find_kind
+from edgetrain.models.evaluation.kept_thresholds import set_thresholds
 from edgetrain.models.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.models.runtime.metrics.lacking_examples import (
     correct_assessment,
@@ -50,7 +51,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
     """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation, and return their metrics."""
     number = _get_measured_round(request)
     reports = get_awaited_participants(run).read_reports(stores, request)
-    spec = read_spec(stores, run.task, run.program_id)
+    spec = set_thresholds(read_spec(stores, run.task, run.program_id), run.thresholds)
     from_devices = not run.input.sites
     summed = _sum_valid_tallies(stores, spec, reports, from_devices=from_devices)
     total, left_out = summed.total, {**reports.left_out, **summed.left_out}

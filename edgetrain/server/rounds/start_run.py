@@ -115,7 +115,7 @@ def _build_run_record(
     )
     cloud_measures = bool(index.test_examples) and spec.trainer is None and checked.compared_at is None
     base_result = None
-    if run_input.is_evaluation and checked.base:
+    if run_input.is_evaluation and checked.base and run_input.thresholds is None:
         base_result = read_published_result(checked.base, is_imported=not (run_input.devices or run_input.sites))
     return RunRecord(
         run_id=run_id,

@@ -175,7 +175,7 @@ def _read_batch_work(
     """Read what the clients of a batch share: the run, the cohort, the training program, the global model and any own strategy's code."""
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
-    program = programs.get(stores, run.task, run.program_id)
+    program = programs.get(stores, run.task, run.program_id, run.thresholds)
     return _BatchWork(
         run,
         cohort,

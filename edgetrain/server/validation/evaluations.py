@@ -12,7 +12,7 @@ from edgetrain.errors import InvalidRunInput
 #: The fields that say what is measured and by whom. All others are about training.
 FIELDS: Final = frozenset(
     {"task", "rounds", "run_id", "base_version", "sites", "cohort", "clients_per_round", "secure_aggregation"}
-    | {"min_clients", "device_goal", "device_wait_seconds", "over_select", "same_devices_as"}
+    | {"min_clients", "device_goal", "device_wait_seconds", "over_select", "same_devices_as", "thresholds", "publish"}
 )
 ON_FILES: Final = "or measure it on files of this machine, as by `edgetrain evaluate --data`"
 

@@ -20,6 +20,7 @@ from edgetrain.federated.tolerance import (
 from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.evaluations import check_evaluation_input
 from edgetrain.server.validation.features import Draft
+from edgetrain.server.validation.thresholds import check_publish
 
 Input = TypeVar("Input", bound=Contract)
 #: Below this, a float represents every integer.
@@ -73,6 +74,7 @@ def check_input(run_input: RunInput) -> None:
     """
     if run_input.is_evaluation:
         check_evaluation_input(run_input)
+    check_publish(run_input)
     if run_input.same_devices_as and (run_input.sites or not (run_input.is_evaluation and run_input.devices)):
         raise InvalidRunInput("same_devices_as: expected none, except in a run without rounds that measures on devices")
     check_combinations(Draft(run_input))

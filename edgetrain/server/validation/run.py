@@ -31,6 +31,7 @@ from edgetrain.federated.privacy.example_origins import collect_earlier_uses
 from edgetrain.federated.privacy.origins import determine_origins
 from edgetrain.federated.privacy.planning import check_delta
 from edgetrain.inputs.declarations import find_settings
+from edgetrain.models.evaluation.kept_thresholds import set_thresholds
 from edgetrain.server.validation import default_masks
 from edgetrain.server.validation.client_settings import settings_of_run
 from edgetrain.server.validation.combinations import check_combinations
@@ -53,6 +54,7 @@ from edgetrain.server.validation.site_needs import (
     needs_of,
 )
 from edgetrain.server.validation.task_defaults import choose_defaults
+from edgetrain.server.validation.thresholds import WITHOUT_MEASURING, resolve_run_thresholds
 from edgetrain.server.validation.trainers import check_trainer_settings
 from edgetrain.server.validation.validation import explain_missing_validation
 from edgetrain.server.validation.workload import check_run_time, count_largest_client
@@ -76,7 +78,7 @@ class CheckedRun:
     #: Not empty if `first_weights` have to be adapted to the program.
     carried: tuple[str, ...]
     measured_as: MeasuredAs | None
-    #: Those of the version that is measured, if they differ from the program's.
+    #: Those of the version that is measured or trained, if they differ from the program's.
     thresholds: Thresholds | None
     keeper: KeeperTerms | None
     #: If the sites mask against each other: the hash of their names and keys.
@@ -143,6 +145,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         instead = {"expected": "`edgetrain evaluate --data` with files of this machine"} if wanted.is_evaluation else {}
         if spec.learner is not None and not wanted.is_evaluation:
             instead = {"expected": "a task with a network, because no epsilon covers a learner's sums"}
+        if wanted.publish:
+            instead = {"expected": WITHOUT_MEASURING}
         refuse_without_privacy(context.budget(wanted.task), **instead)
     check_metrics(wanted, index, spec)
     compared_at = check_promotion(context, wanted, index, spec, needs, rival)
@@ -156,8 +160,10 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         plan = context.plan_evaluation(base, program, spec, is_remote=bool(wanted.devices))
         program, spec, measured_as = plan.program, plan.spec, plan.measured_as
         thresholds = plan.thresholds
-    elif base is not None:
-        notes += _describe_other_thresholds(context, base, spec)
+    chosen = resolve_run_thresholds(context, wanted, index, base, spec)
+    thresholds = chosen.thresholds or thresholds
+    spec = set_thresholds(spec, chosen.thresholds)
+    notes += chosen.notes
     client = settings_of_run(wanted, spec, code)
     check_private_learning(wanted, spec, client)
     notes += describe_scaling(client, wanted.rounds)
@@ -313,18 +319,6 @@ def _first_weights(
     elif spec.kind == "detection" and before.model != spec.model and before.weights != spec.weights:
         raise InvalidRunInput(other_model(version, before.model, spec.model, index))
     return files[keys.WEIGHTS_FILE]
-
-
-def _describe_other_thresholds(context: RunContext, base: Manifest, spec: TaskSpec) -> tuple[str, ...]:
-    """Return a sentence if the base version decides between the same classes by other thresholds than the task."""
-    before = context.spec(next(entry for entry in base.files if entry.name == keys.SPEC_FILE))
-    if before.labels != spec.labels or before.thresholds in (None, spec.thresholds):
-        return ()
-    own = dict(zip(before.labels, before.thresholds or (), strict=True))
-    return (
-        f"The new version decides as the task says, and not by the thresholds of version {base.version}. "
-        f"To keep those, write `thresholds = {own}` in the task's file.",
-    )
 
 
 def _mask_by_default(context: RunContext, wanted: RunInput) -> tuple[RunInput, str]:

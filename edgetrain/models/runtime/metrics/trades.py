@@ -78,7 +78,8 @@ def _list_rare_classes(thresholds: Sequence[float], sizes: Sequence[int]) -> lis
     """Return the classes with test examples that get a table, the rarest first. Of two classes, one always does."""
     rarest_first = sorted(range(len(sizes)), key=lambda at: (thresholds[at], sizes[at], -at))
     if len(sizes) == 2:
-        rare = rarest_first[:1]
+        is_unequal = min(sizes) < RARE * max(sizes)  # then the rare class stays the same, whatever its threshold
+        rare = [sizes.index(min(sizes))] if is_unequal else rarest_first[:1]
     else:
         largest, highest = max(sizes), max(thresholds)
         rare = [at for at in rarest_first if sizes[at] < RARE * largest or thresholds[at] < RARE * highest]

@@ -109,7 +109,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=WATCHERS,
         body=contracts.RunInput | run_messages.ResumeRequest,
         example=samples.RUN,
-        records=Records(body=("task", "run_id", "rounds", "sites"), reply=("run_id", "how")),
+        records=Records(body=("task", "run_id", "rounds", "sites", "publish"), reply=("run_id", "how")),
         function=Function(
             access=Access(
                 models=Objects(reads=(patterns.PROGRAM_POINTERS,), lists=(patterns.PROGRAMS,)),

@@ -1,0 +1,51 @@
+"""`edgetrain models choose-thresholds`: publish a classifier's weights with other thresholds."""
+
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from edgetrain.cli import console
+from edgetrain.cli.display.verdicts import note_trades, note_verdict
+from edgetrain.cli.options import TaskArgument, VersionOption
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.deployment import Deployment
+
+
+def choose_thresholds(
+    task: TaskArgument,
+    thresholds: Annotated[
+        list[str],
+        typer.Argument(
+            metavar="CLASS=P...",
+            help="Such as fails=0.1, or only 0.1 for the rare one of two classes.",
+            show_default=False,
+        ),
+    ],
+    *,
+    version: VersionOption = None,
+    sites: Annotated[
+        str | None, typer.Option(metavar="A,B,...", help="Measure them at these sites.", show_default=False)
+    ] = None,
+    devices: Annotated[
+        int | None, typer.Option(min=1, help="Measure them on this many devices.", show_default=False)
+    ] = None,
+    deployment: "Deployment",
+    as_json: bool,
+) -> None:
+    """Publish a classifier's weights with other thresholds, as a new version. Nothing is trained, and nothing goes live.
+
+    `edgetrain models show` lists what each threshold finds. The new ones are measured on the imported test set, unless that would
+    cost privacy.
+    """
+    document = deployment.models.choose_thresholds(task, thresholds, version=version, sites=sites, devices=devices)
+    if as_json:
+        console.emit(document)
+        return
+    note_verdict(document.verdict)
+    note_trades(document.verdict)
+    console.result(
+        f"{document.task} version {document.version} has the weights of version {document.lineage['weights_of']} "
+        "with the new thresholds"
+    )
+    console.note(f"Next: `edgetrain models promote {task} --version {document.version}`, or roll it out.")

@@ -1,0 +1,63 @@
+"""`Models.choose_thresholds`: publish a version's weights with other thresholds, and measure these wherever that costs no privacy."""
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from edgetrain.common.text.chosen_thresholds import choose_thresholds, name_chosen_thresholds
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.probabilities import normalize_thresholds
+from edgetrain.errors import InvalidRunInput, UsageError
+from edgetrain.federated.privacy.budgets import refuse_without_privacy
+from edgetrain.federated.privacy.origins import has_public_test
+from edgetrain.models.evaluation.verdicts import find_rare_class, is_private
+from edgetrain.sdk.models.registry import find_model
+from edgetrain.sdk.runs.evaluating import measure_in_run, require_own_spec
+from edgetrain.sdk.session import Session
+from edgetrain.server.state.current_task import find_index
+from edgetrain.server.state.threshold_versions import publish_with_thresholds
+from edgetrain.storage.executions import fresh_run_id
+
+
+def publish_thresholds(session: Session, base: Manifest, given: Any, where: Mapping[str, Any]) -> Manifest:
+    """Publish a version with the weights of `base` and the `given` thresholds. `where` names the sites or devices that measure them.
+
+    Raises:
+        UsageError: they do not fit the version, or it has them already.
+    """
+    federation = session.federation
+    spec = require_own_spec(federation.models, base)
+    named = name_chosen_thresholds(spec, given, find_rare_class(base))
+    thresholds = choose_thresholds(spec, named)
+    if thresholds == normalize_thresholds(spec.thresholds, len(spec.labels)):
+        raise UsageError(f"version {base.version} has these thresholds already: expected others")
+    obstacle = None if where else _explain_unmeasured(session, base, spec)
+    if obstacle is None:
+        run = measure_in_run(session, base, {**where, "thresholds": named, "publish": True})
+        return find_model(federation, base.task, run.model.version)
+    session.reporter.note(f"The new thresholds are not measured, because {obstacle}.")
+    now = datetime.now(UTC)
+    return publish_with_thresholds(
+        federation.models,
+        federation.state_table,
+        base,
+        spec.with_thresholds(thresholds),
+        owner=fresh_run_id(base.task, now),
+        now=now,
+        measurement=None,
+    )
+
+
+def _explain_unmeasured(session: Session, base: Manifest, spec: TaskSpec) -> str | None:
+    """Return why the imported test set cannot measure a version, or None."""
+    federation = session.federation
+    index = find_index(federation.data, base.task)
+    if is_private(base) and (index is None or not has_public_test(index)):
+        return f"the epsilon of version {base.version} would not cover results on the clients' examples"
+    try:
+        refuse_without_privacy(federation.state_table.privacy_budget(base.task))
+    except InvalidRunInput:
+        return "the data have a privacy budget"
+    if index is None or not index.test_examples or spec.trainer is not None:
+        return "the cloud cannot test this task: --sites or --devices lets the owners of its data measure them"
+    return None

@@ -1,0 +1,142 @@
+"""Publish a version that has the weights of another one, and other thresholds (ADR 53)."""
+
+import hashlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Final
+
+from edgetrain import keys
+from edgetrain.contracts import SHORT_METRICS, FileEntry, Manifest, ProgramPointer, ReportedRound, TaskSpec
+from edgetrain.contracts.assessment import ASSESSMENT
+from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART
+from edgetrain.contracts.probabilities import (
+    MEASURED_IN,
+    PROBABILITIES,
+    TASK_THRESHOLDS,
+    TEST_DATASET,
+    THRESHOLDS,
+    WEIGHTS_OF,
+)
+from edgetrain.contracts.results import add_caveats
+from edgetrain.contracts.tasks import Thresholds
+from edgetrain.contracts.versions import VersionAccess
+from edgetrain.models.evaluation.kept_thresholds import make_threshold_lineage, set_thresholds
+from edgetrain.server.state.state_table import StateTable
+from edgetrain.storage.base import ObjectStore, copy_verified, find_record, parse_record, read_verified, write_record
+
+#: The metrics that follow from the probabilities alone.
+UNCHANGED_METRICS: Final = frozenset({"loss", "auc", "micro_auc", "pr_auc"})
+#: The entries of a lineage that describe the thresholds of a version, and what they have found.
+REPLACED_ENTRIES: Final = frozenset({ASSESSMENT, PROBABILITIES, THRESHOLDS, TASK_THRESHOLDS, MEASURED_IN})
+
+
+@dataclass(frozen=True)
+class Measurement:
+    """What a run without rounds has measured with the new thresholds. `dataset_id` is set if it has used an imported test set."""
+
+    run_id: str
+    reported: ReportedRound
+    dataset_id: str | None
+
+
+def read_own_spec(models: ObjectStore, version: Manifest) -> TaskSpec | None:
+    """Return a version's `task.json`; None for a pretrained detector, which has none."""
+    entry = next((one for one in version.files if one.name == keys.SPEC_FILE), None)
+    return None if entry is None else parse_record(read_verified(models, entry.key, entry.sha256), entry.key, TaskSpec)
+
+
+def publish_with_thresholds(
+    models: ObjectStore,
+    state_table: StateTable,
+    base: Manifest,
+    spec: TaskSpec,
+    *,
+    owner: str,
+    now: datetime,
+    measurement: Measurement | None,
+) -> Manifest:
+    """Publish the files of `base` with `spec`, which is its own with other thresholds. Repeated with one `owner`, it gives one version.
+
+    The lineage still names the run and the data of the weights, so the same privacy, access, erasure and pruning apply.
+    """
+    version = state_table.claim_version(base.task, owner)
+    # A training job's archive has the earlier thresholds and their results.
+    kept = (entry for entry in base.files if entry.name != keys.ARCHIVE_FILE)
+    files = tuple(_store_file(models, entry, keys.model_file(base.task, version, entry.name), spec) for entry in kept)
+    access = find_record(models, keys.model_file(base.task, base.version, keys.ACCESS_FILE), VersionAccess)
+    if access is not None:
+        write_record(models, keys.model_file(base.task, version, keys.ACCESS_FILE), access)
+    lineage = {name: value for name, value in base.lineage.items() if name not in REPLACED_ENTRIES}
+    lineage |= {WEIGHTS_OF: base.version, **_describe_choice(models, base, spec)}
+    if measurement is None:
+        metrics = {
+            name: value for name, value in base.metrics.items() if SHORT_METRICS.get(name, name) in UNCHANGED_METRICS
+        }
+    else:
+        metrics = measurement.reported.metrics
+        lineage = _add_measurement(lineage, measurement)
+    if CLIENT_MEANS in lineage:
+        lineage[CLIENT_MEANS] = [name for name in spec.evaluated if name in metrics]
+    manifest = Manifest(
+        task=base.task,
+        version=version,
+        created_at=now.isoformat(timespec="milliseconds"),
+        files=files,
+        metrics=metrics,
+        lineage=lineage,
+    )
+    return write_record(models, keys.model_file(base.task, version, keys.MANIFEST_FILE), manifest)
+
+
+def drop_answer_counts(reference: Reference) -> Reference:
+    """Return a reference without the histograms of the answers, from which those by other thresholds would seem to drift."""
+    histograms = tuple(one for one in reference.counts.histograms if one.subject != "answer")
+    return reference.model_copy(update={"counts": reference.counts.model_copy(update={"histograms": histograms})})
+
+
+def _store_file(models: ObjectStore, entry: FileEntry, key: str, spec: TaskSpec) -> FileEntry:
+    """Store one file of the earlier version at the new `key`, and return its entry."""
+    if entry.name == keys.SPEC_FILE:
+        body = (set_thresholds(spec, spec.thresholds).model_dump_json(indent=2) + "\n").encode()
+    elif entry.name == keys.REFERENCE_FILE:
+        reference = parse_record(read_verified(models, entry.key, entry.sha256), entry.key, Reference)
+        body = drop_answer_counts(reference).model_dump_json().encode()
+    else:
+        copy_verified(models, entry.key, entry.sha256, models, key)
+        return entry.model_copy(update={"key": key})
+    models.put_once(key, body)
+    return FileEntry(name=entry.name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+
+def _describe_choice(models: ObjectStore, base: Manifest, spec: TaskSpec) -> dict[str, Any]:
+    """Return the lineage's entries for the thresholds of `spec`, and for those that the task has now."""
+    of_task = _read_task_thresholds(models, base, spec)
+    return make_threshold_lineage(spec.with_thresholds(of_task), spec.thresholds)
+
+
+def _read_task_thresholds(models: ObjectStore, base: Manifest, spec: TaskSpec) -> Thresholds | None:
+    """Return the thresholds of the task's current program; or else, without one for these classes, those that `base` has recorded."""
+    pointer = find_record(models, keys.program_pointer(base.task), ProgramPointer)
+    if pointer is not None:
+        current = find_record(models, keys.program_file(base.task, pointer.program_id, keys.SPEC_FILE), TaskSpec)
+        if current is not None and current.labels == spec.labels:
+            return current.thresholds
+    recorded = base.lineage.get(TASK_THRESHOLDS, base.lineage.get(THRESHOLDS))
+    return tuple(recorded[label] for label in spec.labels) if recorded and {*recorded} == {*spec.labels} else None
+
+
+def _add_measurement(lineage: Mapping[str, Any], measurement: Measurement) -> dict[str, Any]:
+    """Return a lineage with what was measured, in place of what it says about the earlier test."""
+    reported = measurement.reported
+    added = {name: value for name, value in lineage.items() if name not in (METRICS_DEVIATION, TEST_PART, TEST_DATASET)}
+    added[MEASURED_IN] = measurement.run_id
+    if reported.assessment is not None:
+        added |= add_caveats(reported.assessment, reported.caveats).to_lineage()
+    if reported.deviation is not None:
+        added[METRICS_DEVIATION] = reported.deviation
+    # A private version names no data set, because an id is a checksum of the clients' data.
+    if "dataset_id" in lineage and measurement.dataset_id not in (None, lineage["dataset_id"]):
+        added[TEST_DATASET] = measurement.dataset_id
+    return added
