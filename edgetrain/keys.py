@@ -154,6 +154,8 @@ LICENSE_FILE: Final = "LICENSE"
 NOTICES_FILE: Final = "NOTICES"
 SELF_TEST_FILE: Final = "self_test.json"
 REFERENCE_FILE: Final = "reference.json"
+#: In a download: a classifier's thresholds by class, and their rule. It is for people and other programs; Edgetrain reads `SPEC_FILE`.
+THRESHOLDS_FILE: Final = "class_thresholds.json"
 #: In a download: all weights of a trainer, in their own types.
 STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.

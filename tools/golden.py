@@ -72,6 +72,7 @@ def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
         "rows": golden_predictions.rows_cases(),
         "arrays": golden_predictions.arrays_cases(),
         "answers": golden_predictions.answers_cases(),
+        "decisions": golden_predictions.decisions_cases(),
         "outliers": golden_outliers.list_outlier_cases(),
         "logs": golden_recordings.list_log_cases(),
         "sounds": golden_recordings.list_sound_cases(),

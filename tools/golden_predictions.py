@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from edgetrain.common.decisions import decide_classes
 from edgetrain.common.text.answers import EVERY
 from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, Kind, TaskSpec, TensorSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, InputInvalid
@@ -192,6 +193,31 @@ def answers_cases() -> list[Case]:
         ).to_documents()
         cases.append({"task": {"kind": kind, "labels": labels, "steps": steps}, "logits": logits, "expected": answer})
     return cases
+
+
+def decisions_cases() -> list[Case]:
+    """Return the class for probabilities and thresholds: below, at and above a threshold, and in ties."""
+    given: Sequence[tuple[list[float], list[float] | None]] = (
+        ([0.961, 0.039], [0.96, 0.04]),
+        ([0.96, 0.04], [0.96, 0.04]),
+        ([0.04, 0.96], [0.04, 0.96]),
+        ([0.9, 0.1], [0.96, 0.04]),
+        ([0.3, 0.7], [0.2, 0.8]),
+        ([0.7, 0.2, 0.1], [0.8, 0.15, 0.05]),
+        ([0.7, 0.25, 0.05], [0.8, 0.15, 0.05]),
+        ([0.2, 0.4, 0.4], [0.5, 0.25, 0.25]),
+        ([0.0, 1.0], [0.001, 0.999]),
+        ([0.5, 0.5], None),
+        ([0.2, 0.5, 0.3], None),
+    )
+    return [
+        {
+            "probabilities": shares,
+            "thresholds": thresholds,
+            "expected": int(decide_classes(np.array(shares), thresholds)),
+        }
+        for shares, thresholds in given
+    ]
 
 
 def _read(spec: TaskSpec, name: str, body: bytes) -> Any:

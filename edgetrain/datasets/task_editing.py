@@ -19,7 +19,10 @@ from edgetrain.inputs.tables.columns import name_category
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.model_file import GENERATED
+from edgetrain.tasks.thresholds import thresholds_of
 
+#: The largest threshold with three digits.
+MAX_THRESHOLD: Final = 0.999
 COMMENTED_COLUMN: Final = re.compile(r"""\s*#\s*(?:Number|Category|Date|Text)\((["'])(.+?)\1""")
 
 
@@ -50,6 +53,7 @@ class TaskFile(SourceFile):
         """Append what is new, and remove the columns that are gone."""
         self._extend(self.find_value("labels"), [*growth.classes], "`labels`")
         self._weigh_classes(task, growth)
+        self._extend_thresholds(task, growth)
         self._widen_output(task, len(task.labels) + len(growth.classes))
         for name, values in growth.categories.items():
             self._extend(_find_argument(self._find_column(name), "values", 1), values, f"the categories of {name}")
@@ -97,6 +101,26 @@ class TaskFile(SourceFile):
                 entry = f"{quote_text(name)}: {entry}"
             entries.append(entry)
         self.append(node, entries)
+
+    def _extend_thresholds(self, task: Task, growth: Growth) -> None:
+        """Give each new class a threshold in proportion to its examples, or that of the most frequent class if they were not counted.
+
+        All are written anew with a sum of about 1, because only their ratios decide, and those of the earlier classes have to stay.
+        """
+        node = self.find_value("thresholds")
+        earlier = thresholds_of(task)
+        if not (growth.classes and earlier and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
+            return
+        most, threshold = max(zip((growth.counts.get(name, 0) for name in task.labels), earlier, strict=True))
+        thresholds = dict(zip(task.labels, earlier, strict=True))
+        for name, count in growth.classes.items():
+            thresholds[name] = threshold * max(count, MIN_WEIGHTED_ROWS) / most if most and count else threshold
+        total = sum(thresholds.values())
+        entries = [
+            f"{quote_text(name)}: {min(float(f'{own / total:.3g}'), MAX_THRESHOLD)!r}"
+            for name, own in thresholds.items()
+        ]
+        self.replace(node, "{" + ", ".join(entries) + "}")
 
     def _widen_output(self, task: Task, classes: int) -> None:
         """Let the last `Dense` follow the labels, if it has their earlier number."""

@@ -9,8 +9,9 @@ import { answerFile } from "../src/predict/answer_file";
 import type { Input } from "../src/predict/asking";
 import { PredictionsReply, ServedTask } from "../src/predict/responses";
 import { askService } from "../src/predict/service";
-import { answerOf, answerOfLogits, chosen, type Task } from "../src/prediction/answers";
+import { answerOf, answerOfLogits, chosen, findConfidence, type Task } from "../src/prediction/answers";
 import { examplesOfJson, examplesOfNpy, isNpy, sizeOf } from "../src/prediction/arrays";
+import { decideClass, type Thresholds, thresholdsIn } from "../src/prediction/decisions";
 import {
   chooseSummaries,
   describeOutliers,
@@ -68,6 +69,36 @@ test.each(cases<{ task: Task; logits: number[]; expected: object }>("answers"))(
   expect(device.labels).toEqual(service.labels);
   expectNear(device.values, service.values, 1e-7);
   expect(chosen(one.task, device)).toEqual([theirs?.label ?? theirs?.labels ?? theirs?.steps ?? []].flat(2));
+});
+
+test.each(cases<{ probabilities: number[]; thresholds: Thresholds; expected: number }>("decisions"))(
+  "decisions %#",
+  (one) => {
+    expect(decideClass(one.probabilities, one.thresholds)).toBe(one.expected);
+  },
+);
+
+describe("thresholds", () => {
+  const task: Task = { takes: "rows", kind: "classification", labels: ["ok", "fails"], steps: [] };
+  const withThresholds = { ...task, thresholds: [0.96, 0.04] };
+
+  test("a rare class is given from its threshold on, with its own probability", () => {
+    const answer = answerOfLogits(withThresholds, Float32Array.of(Math.log(1 / 9)));
+    expect(chosen(withThresholds, answer)).toEqual(["fails"]);
+    expect(findConfidence(withThresholds, answer)).toBeCloseTo(0.1);
+    expect(chosen(task, answer)).toEqual(["ok"]);
+  });
+
+  test("the service's class counts, whatever thresholds the page knows", () => {
+    const sent = { predictions: [{ label: "fails", probabilities: { ok: 0.9, fails: 0.1 } }] };
+    const answers = PredictionsReply(sent, "answer").predictions.map((one) => answerOf(task, one));
+    expect(answers.flatMap((answer) => chosen(task, answer))).toEqual(["fails"]);
+  });
+
+  test("task.json has them among its preprocessing", () => {
+    expect(thresholdsIn({ preprocessing: { edgetrain_thresholds: [0.96, 0.04] } })).toEqual([0.96, 0.04]);
+    expect(thresholdsIn({ preprocessing: {} })).toBeNull();
+  });
 });
 
 test("a model has to give the answer of its self-test", () => {

@@ -54,6 +54,7 @@ EXPORTED_ENTRIES: Final = (
     keys.STATE_DICT_FILE,
     keys.SPEC_FILE,
     keys.REFERENCE_FILE,
+    keys.THRESHOLDS_FILE,
     *ONNX_FILES,
 )
 #: Packages with a function of that name, which a trainer may import for another purpose.

@@ -18,6 +18,7 @@ from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
+from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.published_versions import read_manifests
@@ -100,10 +101,11 @@ def download_model(federation: Federation, manifest: Manifest, folder: Path) -> 
 
 @contextmanager
 def update_model_folder(folder: Path) -> Iterator[FolderUpdate]:
-    """Yield an update of a user's folder for a model. It removes an earlier manifest and reference, which describe another model."""
+    """Yield an update of a user's folder for a model. It removes an earlier manifest, reference and thresholds, which describe another model."""
     with update_folder(folder) as update:
-        update.obsolete.extend((keys.MANIFEST_FILE, keys.REFERENCE_FILE))
+        update.obsolete.extend((keys.MANIFEST_FILE, keys.REFERENCE_FILE, keys.THRESHOLDS_FILE))
         yield update
+        state_thresholds(update.staged)
 
 
 def stage_version(federation: Federation, manifest: Manifest, folder: Path) -> Path:

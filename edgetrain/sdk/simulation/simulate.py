@@ -41,6 +41,7 @@ from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
 from edgetrain.sdk.models.exports import EXPORTED_ENTRIES, Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
+from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import PersonalModels, own_files, own_models
@@ -312,6 +313,7 @@ def simulate(
         def write_results(staged: Path) -> None:
             if whole is None:
                 copy_version(place / "models", spec, published.version, staged)
+                state_thresholds(staged)
             write_files(staged, {REPORT_FILE: page.encode(), HISTORY_FILE: format_history(result)})
             _save_own_models(staged, own, spec, weights, frozen, reference)
 
@@ -392,6 +394,7 @@ def _save_own_models(
         if reference is not None:
             files[keys.REFERENCE_FILE] = reference
         write_files(folder / "clients" / client, files)
+        state_thresholds(folder / "clients" / client)
 
 
 def _measure_export(

@@ -3,6 +3,7 @@
 import type { Api } from "../api";
 import { downloadChecked } from "../device/store";
 import { Failure } from "../failures";
+import { decideClass } from "../prediction/decisions";
 import type { Drawing } from "./drawing";
 import type { Models } from "./guessing";
 import { examplesOf, type Handwriting, handwritingIn } from "./handwriting";
@@ -23,9 +24,9 @@ export interface Candidate {
 
 export interface Guess {
   readonly source: Source;
-  /** All classes, the most likely first. */
+  /** All classes: the predicted one, and then the others by their probability. */
   readonly candidates: readonly Candidate[];
-  /** The most likely class before this browser's round; null for a published version. */
+  /** The predicted class before this browser's round; null for a published version. */
   readonly before: string | null;
 }
 
@@ -95,7 +96,7 @@ export class Guesser {
     const answers = await this.worker.guess({ models, examples: examplesOf(unlabelled, task) });
     held.task = task;
     const earlier = answers.at(-2);
-    return (answers.at(-1) ?? []).map((now, row) => guessOf(held.source, task.labels, now, earlier?.[row] ?? null));
+    return (answers.at(-1) ?? []).map((now, row) => guessOf(held.source, task, now, earlier?.[row] ?? null));
   }
 
   async #download(task: string, version: number): Promise<Models> {
@@ -118,7 +119,7 @@ export class Guesser {
 
 function guessOf(
   source: Source,
-  labels: readonly string[],
+  { labels, thresholds = null }: Handwriting,
   now: readonly number[],
   before: readonly number[] | null,
 ): Guess {
@@ -127,9 +128,10 @@ function guessOf(
     probability: now[index] ?? 0,
     before: before?.[index] ?? null,
   }));
+  const predicted = candidates.splice(decideClass(now, thresholds), 1);
   return {
     source,
-    candidates: candidates.sort((one, other) => other.probability - one.probability),
-    before: before === null ? null : (labels[before.indexOf(Math.max(...before))] ?? null),
+    candidates: [...predicted, ...candidates.sort((one, other) => other.probability - one.probability)],
+    before: before === null ? null : (labels[decideClass(before, thresholds)] ?? null),
   };
 }

@@ -2,6 +2,7 @@
 
 import { fields, list, number, text } from "../checks";
 import { Failure } from "../failures";
+import { type Thresholds, thresholdsIn } from "../prediction/decisions";
 import { type Drawing, PAPER, SIDE } from "./drawing";
 
 /** A task whose examples are square grey images of single characters. */
@@ -15,6 +16,7 @@ export interface Handwriting {
   /** The values of paper and ink in its examples. */
   readonly paper: number;
   readonly ink: number;
+  readonly thresholds?: Thresholds;
 }
 
 export interface Examples {
@@ -42,6 +44,7 @@ export function handwritingOf(value: unknown): Handwriting | null {
   if (typeof background !== "number" || typeof ink !== "number") {
     return null;
   }
+  const thresholds = thresholdsIn(task);
   return {
     task: text(task["task"], "task"),
     title: text(task["title"], "title"),
@@ -49,6 +52,7 @@ export function handwritingOf(value: unknown): Handwriting | null {
     side,
     paper: background,
     ink,
+    ...(thresholds === null ? {} : { thresholds }),
   };
 }
 

@@ -2,6 +2,8 @@
 
 import { type CompiledModel, loadAndCompile, Tensor } from "@litertjs/core";
 import { fields, list, number, text, Unexpected } from "../checks";
+import { decideClass, type Thresholds, thresholdsIn } from "../prediction/decisions";
+import { softmax } from "../prediction/softmax";
 import type { Draws } from "./draws";
 import type { Examples } from "./handwriting";
 import type { Tensor as Stored } from "./safetensors";
@@ -31,6 +33,7 @@ export interface ProgramSpec {
   readonly features: readonly number[] | null;
   /** The weight of each class in the loss; null if steps take no weights. */
   readonly classWeight: readonly number[] | "balanced" | null;
+  readonly thresholds: Thresholds;
 }
 
 /** The input of steps: the examples or their features, of `shape` each, one after the other. */
@@ -64,6 +67,7 @@ export function parseProgramSpec(value: unknown): ProgramSpec {
     noise: number(spec["noise"] ?? 0, "noise"),
     features: spec["features"] === undefined ? null : tensor(spec["features"]).shape,
     classWeight: spec["weighted"] === true ? weights : null,
+    thresholds: thresholdsIn(spec),
   };
 }
 
@@ -184,13 +188,13 @@ export class Program implements Gradients {
     return outputs;
   }
 
-  /** Return the fraction of examples whose class has the highest score. */
+  /** Return the fraction of examples whose class is predicted. */
   async accuracy(weights: readonly Float32Array[]): Promise<number> {
-    const { classes } = this.spec;
+    const { classes, thresholds } = this.spec;
     const outputs = await this.infer(weights);
     const correct = this.examples.y.filter((label, index) => {
       const scores = outputs.subarray(index * classes, (index + 1) * classes);
-      return scores.indexOf(Math.max(...scores)) === label;
+      return decideClass(softmax([...scores]), thresholds) === label;
     });
     return correct.length / this.examples.y.length;
   }

@@ -4,7 +4,7 @@ import { figures, hint } from "../console/parts";
 import { type Child, make } from "../page/elements";
 import { colourOf } from "../page/stage";
 import { counted, percent, whereabouts } from "../page/words";
-import { type Answer, best, chosen, isSilence, type Task } from "../prediction/answers";
+import { type Answer, chosen, findConfidence, isSilence, listClasses, type Task } from "../prediction/answers";
 
 /** Bars that are shown before the user asks for more, and rows of a file. */
 const SHOWN = 10;
@@ -46,11 +46,19 @@ export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
   const ranked = [...first.entries()].sort(([, one], [, other]) => other - one);
   return [
     verdict,
+    explainThreshold(task, answer),
     ...bars(
       "Probabilities",
       ranked.map(([at, share]) => bar(labels[at] ?? "", share)),
     ),
   ];
+}
+
+/** Say why the answer is not the most likely class, if it is not. */
+function explainThreshold(task: Task, answer: Answer): Child {
+  const [first = []] = answer.values;
+  const isLessLikely = task.kind === "classification" && findConfidence(task, answer) < Math.max(...first);
+  return isLessLikely && hint("This is not the most likely class: the model gives it from a lower threshold on.");
 }
 
 /** `lines` are the rows' lines in their file. */
@@ -61,7 +69,7 @@ export function manyAnswers(task: Task, answers: readonly Answer[], lines: reado
     .map((answer, at) => [
       String(lines?.[at] ?? at),
       summary(task, answer),
-      sure && percent(Math.max(...(answer.values[0] ?? []))),
+      sure && percent(findConfidence(task, answer)),
     ]);
   const table = makeTable([lines ? "Line" : "Row", "Answer", sure && "Probability"], rows);
   return [table, answers.length > SHOWN && hint(`The saved file has all ${counted(answers.length, "answer")}.`)];
@@ -109,8 +117,9 @@ export function bars(name: string, all: readonly HTMLElement[]): readonly Child[
 }
 
 /** Show the steps as a band of colours (a map, if they have two axes), and each class's share of them. */
-function steps(task: Task, { labels, values }: Answer): readonly Child[] {
-  const classes = values.map(best);
+function steps(task: Task, answer: Answer): readonly Child[] {
+  const { labels } = answer;
+  const classes = listClasses(task, answer);
   const width = task.steps.at(-1) ?? 1;
   const band = make("canvas", {
     width,

@@ -82,6 +82,7 @@ export const ServedTask = record({
   input: optional(fields),
   example: optional(fields),
   most_instances: number,
+  thresholds: optional(listOf(number)),
   version: number,
   ignored: orElse(listOf(anyText), []),
 });

@@ -6,7 +6,7 @@ import { shape } from "../page/charts";
 import { type Child, make } from "../page/elements";
 import { colourOf } from "../page/stage";
 import { counted, percent } from "../page/words";
-import { type Answer, chosen, isSilence, type Task } from "../prediction/answers";
+import { type Answer, chosen, findConfidence, isSilence, type Task } from "../prediction/answers";
 import { describeOutliers, joinOutliers, type Outliers } from "../prediction/outliers";
 import type { Span } from "../recordings/recording";
 import { bar, bars, formatNumber, makeTable, summary } from "./answer_view";
@@ -206,7 +206,7 @@ function tabulate(task: Task, stretches: readonly Stretch[], drawn: readonly Ent
   const rows = stretches.map(({ name, entries }) => {
     const named = make("span", { className: task.kind === "regression" ? "" : "swatched" }, name);
     named.style.setProperty("--swatch", chooseColour(task, entries[0].answer));
-    const sum = entries.reduce((all, { answer }) => all + Math.max(...(answer.values[0] ?? [])), 0);
+    const sum = entries.reduce((all, { answer }) => all + findConfidence(task, answer), 0);
     const time = `${format(entries[0].start)} to\u00a0${format(entries.at(-1)?.end)}`;
     named.append(hasProbability && !isSilence(task, entries[0].answer) ? ` (${percent(sum / entries.length)})` : "");
     return [time, named];

@@ -51,6 +51,17 @@ class PredictionRequest(Contract):
     )
 
 
+class ServedTaskQuery(Contract):
+    """`GET /predictions/{task}`."""
+
+    features: str | None = Field(
+        default=None,
+        max_length=200,
+        description="Only for pages of the web app: what they can apply, separated by commas",
+        examples=["thresholds"],
+    )
+
+
 class ServedTaskEntry(Contract):
     """A task that answers."""
 

@@ -48,6 +48,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         OF_TASK,
         FOR_PREDICTORS,
         PREDICTORS,
+        query=messages.ServedTaskQuery,
         function=GET_LABELS,
     ),
     "MakePredictions": ApiRoute(

@@ -6,11 +6,12 @@ from functools import partial
 from typing import Final
 
 from edgetrain.errors import RequestRefused
+from edgetrain.federated.protocol.features import THRESHOLDS
 from edgetrain.models.inference.interfaces import list_ignored_columns
-from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters
+from edgetrain.server.api.http import REVALIDATE, Request, Response, parameters, read_query
 from edgetrain.server.api.models.catalogue import Catalogue, checked_task
 from edgetrain.server.api.models.get_latest_model import unless_unchanged
-from edgetrain.server.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTasks
+from edgetrain.server.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTaskQuery, ServedTasks
 from edgetrain.server.state.central.endpoints import not_promoted
 
 #: Tasks that are read at once; boto3 keeps ten connections.
@@ -38,9 +39,10 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
     """Return the input and the answers of a task's live version, or 304 if the caller has them.
 
     Raises:
-        RequestRefused: the task has no live version, or its first one has not been registered.
+        RequestRefused: the task has no live version, or its first one has not been registered; or the caller is an earlier page of
+            the web app, which would show other classes than the version's.
     """
-    parameters(request)
+    features = (read_query(request, ServedTaskQuery).features or "").split(",")
     task = checked_task(request.path["task"])
     version = catalogue.live(task, first_versions)
     if version is None:
@@ -50,7 +52,14 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
             f"the first version of task {task} has not been registered yet: an operator can run `edgetrain setup`",
             code="task_not_found",
         )
-    return unless_unchanged(request, _described(catalogue, task, version).model_dump_json().encode())
+    served = _described(catalogue, task, version)
+    is_web_app = request.headers.get("sec-fetch-site") == "same-origin"
+    if served.thresholds is not None and is_web_app and THRESHOLDS not in features:
+        raise RequestRefused(
+            f"version {version} of task {task} decides by thresholds, which this page is too old for: reload the page",
+            code="parameter_invalid",
+        )
+    return unless_unchanged(request, served.model_dump_json().encode())
 
 
 def _described(catalogue: Catalogue, task: str, version: int) -> ServedTask:
