@@ -63,7 +63,7 @@ table{border-collapse:collapse;font-size:.9rem;overflow-wrap:normal}caption{text
 th,td{text-align:left;padding:.25rem .75rem .25rem 0;border-top:1px solid var(--edge);vertical-align:top;font-weight:400}
 thead th{border-top:0;color:var(--soft);font-weight:600;white-space:nowrap}.number{text-align:right;white-space:nowrap;
 font-variant-numeric:tabular-nums}
-.confusion{margin-top:1rem}.confusion table{min-width:min(100%,26rem)}
+.confusion,.trade{margin-top:1rem}.confusion table,.trade table{min-width:min(100%,26rem)}
 .confusion td{padding:.25rem .6rem}.confusion strong{color:var(--good)}.confusion em{color:var(--bad);font-style:normal}
 .dots{fill:var(--l0);fill-opacity:.45}.exact{stroke:var(--l1);stroke-width:1.4;stroke-dasharray:6 3}
 .ranking table{width:min(100%,46rem)}.ranking thead th{white-space:normal;vertical-align:bottom}

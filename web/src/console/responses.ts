@@ -165,6 +165,31 @@ export const AnswerResults = record({
 });
 export type AnswerResults = Read<typeof AnswerResults>;
 
+export const TradeRow = record({
+  threshold: number,
+  found: number,
+  false_alarms: number,
+  precision: optional(number),
+  is_current: flag,
+});
+export type TradeRow = Read<typeof TradeRow>;
+
+export const Trade = record({
+  label: anyText,
+  examples: number,
+  rows: listOf(TradeRow),
+  is_estimate: flag,
+});
+export type Trade = Read<typeof Trade>;
+
+export const Miscalibration = record({
+  label: optional(anyText),
+  mean_probability: number,
+  share: number,
+  has_class_weight: flag,
+});
+export type Miscalibration = Read<typeof Miscalibration>;
+
 export const Assessment = record({
   metric: anyText,
   examples: number,
@@ -189,6 +214,9 @@ export const Assessment = record({
   plotted: orElse(mapOf(PlottedAnswers), {}),
   timeline: optional(Timeline),
   new_clients: optional(AnswerResults),
+  thresholds: orElse(mapOf(number), {}),
+  trades: orElse(listOf(Trade), []),
+  miscalibration: optional(Miscalibration),
 });
 export type Assessment = Read<typeof Assessment>;
 

@@ -6,11 +6,12 @@ import { keepNumbersWhole, measured, plain } from "../numbers";
 import { code, hint, tick, withBar } from "../parts";
 import type { AnswerResults, ClientResult, ClientResults, Comparison, InterfaceChange, Verdict } from "../responses";
 import { type Column, FIRST_ROWS, scrolling, Table, tableOfFirst } from "../table";
+import { type ChooseRow, tabulateTrades } from "./trades";
 
 export const VERDICT_TITLE = "How good it is";
 
 /** Create a paragraph for each sentence of a verdict, and its tables. The summary of a poor detector includes its warning. */
-export function verdictParts(verdict: Verdict): readonly HTMLElement[] {
+export function verdictParts(verdict: Verdict, choose: ChooseRow | null = null): readonly HTMLElement[] {
   const { is_poor: isPoor, summary, training, warning, advice, remarks, assessment } = verdict;
   const sentences = [training, advice, ...remarks].flatMap((one) => (one === null ? [] : [paragraph(one)]));
   if (assessment === null) {
@@ -29,7 +30,8 @@ export function verdictParts(verdict: Verdict): readonly HTMLElement[] {
     plots.length === 0 ? [...tables, ...ranking] : [make("div", { className: "charts" }, ...plots, beside), ...tables];
   const ofNew = assessment.new_clients === null ? [] : tabulate(assessment.new_clients, " (new clients)");
   const timeline = assessment.timeline === null ? [] : [forecastChart(assessment.timeline)];
-  return [paragraph(summary), ...warnings, ...sentences, ...ofNew, ...timeline, ...results];
+  const trades = tabulateTrades(assessment.trades, choose);
+  return [paragraph(summary), ...warnings, ...sentences, ...trades, ...ofNew, ...timeline, ...results];
 }
 
 /** Below this, a client's result is uncertain. */

@@ -6,11 +6,13 @@ import { make } from "../../page/elements";
 import { ask } from "../dialog";
 import { moment } from "../numbers";
 import { card, code, explainMissingCard, facts, field, hint, link, menu, tick, toolbar, wholeNumber } from "../parts";
+import type { Trade, TradeRow } from "../responses";
 import { Runs } from "../runs/runs";
 import { settingsOf } from "../runs/words";
 import type { Screen } from "../screen";
 import { Models, type Version } from "./models";
 import { drawMonitoring, MONITORING_TITLE } from "./monitoring_view";
+import { type ChooseRow, formatThreshold } from "./trades";
 import { VERDICT_TITLE, verdictParts } from "./verdict";
 import { metricsOf, originOf } from "./words";
 
@@ -28,7 +30,13 @@ export async function showVersion(screen: Screen, task: string, number: number):
   const about = make("p", { className: "lead" }, `Published ${moment(version.created_at)}: ${words}.`);
   const canMeasure = screen.rights.runs && version.files.some((file) => file.name === "weights.safetensors");
   // The verdict and the metrics have these entries in words.
-  const { quality: _, assessment: _assessment, client_means: _means, ...lineage } = version.lineage;
+  const {
+    quality: _,
+    assessment: _assessment,
+    probabilities: _trades,
+    client_means: _means,
+    ...lineage
+  } = version.lineage;
   const parts = [
     ["Metrics", metricsOf(version)],
     ["Lineage", settingsOf(lineage)],
@@ -39,15 +47,20 @@ export async function showVersion(screen: Screen, task: string, number: number):
     (await models
       .fetchMonitoring(task, number)
       .then(drawMonitoring, (error) => explainMissingCard(MONITORING_TITLE, error)));
+  const choose: ChooseRow = (trade, row) =>
+    screen.button("Choose", () => askThreshold(screen, task, version, trade, row), {
+      label: `Choose the threshold ${formatThreshold(row.threshold)} for ${trade.label}`,
+    });
   screen.show(
     toolbar(
       about,
       all,
       isLinked && link(page, "run_id" in version.lineage ? "Its run" : "Its training", "button"),
-      canMeasure && screen.button("Measure", () => askEvaluation(screen, task, number, version.epsilon !== null)),
+      canMeasure && screen.button("Measure", () => askEvaluation(screen, task, version)),
     ),
     monitoring,
-    version.verdict !== null && card(VERDICT_TITLE, ...verdictParts(version.verdict), worstExamplesHint(version)),
+    version.verdict !== null &&
+      card(VERDICT_TITLE, ...verdictParts(version.verdict, canMeasure ? choose : null), worstExamplesHint(version)),
     ...parts.map(([title, rows]) => rows.length > 0 && card(title, facts(rows))),
   );
 }
@@ -73,13 +86,41 @@ const NOT_COVERED =
   "This version's epsilon does not cover the results, which everybody who has signed in can read. Unless the test set is public, " +
   "measuring counts as a use of the data without privacy.";
 
-/** Ask where to measure a version, start the run without rounds, and open it. */
-async function askEvaluation(screen: Screen, task: string, version: number, isPrivate: boolean): Promise<void> {
+/** The words of a dialog that starts a run without rounds, and the fields that it adds to the run's input. */
+interface Purpose {
+  readonly title: string;
+  readonly about: string;
+  readonly action: string;
+  readonly fields: object;
+}
+
+/** Ask where to measure a version, and open the run. */
+function askEvaluation(screen: Screen, task: string, { version, epsilon }: Version): Promise<void> {
+  const about = epsilon === null ? "Nothing is trained or published." : NOT_COVERED;
+  const purpose = { title: `Measure version ${version} of ${task}?`, about, action: "Measure", fields: {} };
+  return askRun(screen, task, version, "cloud", purpose);
+}
+
+/** Ask where to measure the threshold of a row, and open the run that publishes it. */
+function askThreshold(screen: Screen, task: string, version: Version, trade: Trade, row: TradeRow): Promise<void> {
+  return askRun(screen, task, version.version, version.verdict?.assessment?.tested_by ?? "cloud", {
+    title: `Answer "${trade.label}" from a threshold of ${formatThreshold(row.threshold)}?`,
+    about:
+      `The weights of version ${version.version} are measured with this threshold, and published as a new version. ` +
+      "Nothing is trained, and nothing goes live until you promote it or roll it out.",
+    action: "Publish",
+    fields: { thresholds: { [trade.label]: row.threshold }, publish: true },
+  });
+}
+
+/** Ask where to measure a version, by default in this `place`, start the run without rounds, and open it. */
+async function askRun(screen: Screen, task: string, version: number, place: string, purpose: Purpose): Promise<void> {
   const where = menu([
     ["cloud", "The imported test set"],
     ["sites", "Sites"],
     ["devices", "Devices"],
   ]);
+  where.value = place;
   const sites = make("input", { type: "text", required: true, autocapitalize: "off", spellcheck: false });
   const [devices, masks] = [wholeNumber(3, 1, 10_000), make("input")];
   const ofSites = field("Names of the sites", sites, "Separated by commas. Each measures under its own policy.");
@@ -96,6 +137,7 @@ async function askEvaluation(screen: Screen, task: string, version: number, isPr
       task,
       rounds: 0,
       base_version: version,
+      ...purpose.fields,
       ...(!ofSites.hidden && { sites: sites.value.split(",").map((site) => site.trim()) }),
       ...(!ofDevices.hidden && { cohort: { device: devices.valueAsNumber } }),
       ...(!ofMasks.hidden && masks.checked && { secure_aggregation: true }),
@@ -107,15 +149,8 @@ async function askEvaluation(screen: Screen, task: string, version: number, isPr
     }
     return runs.start(input);
   };
-  const content = [
-    hint(isPrivate ? NOT_COVERED : "Nothing is trained or published."),
-    field("Measure it on", where),
-    ofSites,
-    ofDevices,
-    ofMasks,
-  ];
-  const title = `Measure version ${version} of ${task}?`;
-  const run = await ask({ title, content, action: "Measure", work }, screen.signal);
+  const content = [hint(purpose.about), field("Measure it on", where), ofSites, ofDevices, ofMasks];
+  const run = await ask({ title: purpose.title, content, action: purpose.action, work }, screen.signal);
   if (run !== null) {
     screen.go(linkTo("runs", run));
   }

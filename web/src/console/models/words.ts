@@ -123,13 +123,15 @@ export function originOf({ lineage }: Version): {
   readonly words: string;
 } {
   const { run_id: run, training_id: training, base_version: base, round, source, trained_on: data } = lineage;
+  const { weights_of: weightsOf } = lineage;
+  const copied = typeof weightsOf === "number" ? `the weights of version ${weightsOf}, with other thresholds` : null;
   const from = typeof base === "number" ? `, from version ${base}` : "";
   if (typeof run === "string") {
     const words = `${typeof round === "number" ? counted(round, "federated round") : "federated"}${from}`;
-    return { name: run, link: linkTo("runs", run), words };
+    return { name: run, link: linkTo("runs", run), words: copied ?? words };
   }
   if (typeof training === "string") {
-    return { name: training, link: linkTo("trainings", training), words: `central training${from}` };
+    return { name: training, link: linkTo("trainings", training), words: copied ?? `central training${from}` };
   }
   if (typeof source === "string" && typeof data === "string") {
     const name = PRETRAINED.find(([beginning]) => source.startsWith(beginning))?.[1] ?? source;

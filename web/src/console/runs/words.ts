@@ -36,7 +36,11 @@ export function statusWords(run: Run, live: Live | null, now = new Date()): stri
   const { status, rounds_done: done, rounds, model_version: version, error } = run;
   const published = version === null ? "" : ` The model was published as version ${version}.`;
   if (rounds === 0) {
-    const words = { RUNNING: "Measuring a version.", SUCCEEDED: "The version is measured.", ABORTED: "Stopped." };
+    const measuredWords =
+      version === null
+        ? "The version is measured."
+        : `The thresholds are measured, and published as version ${version}.`;
+    const words = { RUNNING: "Measuring a version.", SUCCEEDED: measuredWords, ABORTED: "Stopped." };
     return words[status as keyof typeof words] ?? `The version was not measured.${error === null ? "" : ` ${error}`}`;
   }
   switch (status) {
