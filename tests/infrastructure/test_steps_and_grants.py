@@ -212,9 +212,9 @@ class Calls:
 class Programs(ToyPrograms):
     """`ProgramCache` like that of the handlers: reads the program's files, and then trains the toy task."""
 
-    def get(self, stores: RoundStores, task: str, program_id: str) -> Any:
+    def get(self, stores: RoundStores, task: str, program_id: str, thresholds: Any = None) -> Any:
         read_program(stores, task, program_id)
-        return super().get(stores, task, program_id)
+        return super().get(stores, task, program_id, thresholds)
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 """A training program in NumPy (softmax regression) with configurable faults."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
@@ -130,9 +130,13 @@ class ToyPrograms:
     program: ToyProgram = field(default_factory=ToyProgram)
     asked: list[tuple[str, str]] = field(default_factory=list)
 
-    def get(self, stores: RoundStores, task: str, program_id: str) -> Any:
+    def get(self, stores: RoundStores, task: str, program_id: str, thresholds: Any = None) -> Any:
         self.asked.append((task, program_id))
-        return self.program
+        return (
+            self.program
+            if thresholds is None
+            else replace(self.program, spec=self.program.spec.with_thresholds(thresholds))
+        )
 
     def read_examples(self, stores: RoundStores, program: Any, member: Any) -> Any:
         return read_client_examples(stores, program, member)

@@ -20,7 +20,8 @@ def assess(found_faults: int, false_alarms: int) -> tuple[dict, Assessment]:
     truth = np.repeat([1, 0], [48, 1952])
     chosen = np.repeat([1, 0, 1, 0], [found_faults, 48 - found_faults, false_alarms, 1952 - false_alarms])
     metrics = {"loss": 0.1, "accuracy": float(np.mean(truth == chosen))}
-    return metrics, assess_answers(PUMPS, metrics, truth, np.eye(2, dtype="f4")[chosen])
+    found = assess_answers(PUMPS, metrics, truth, np.eye(2, dtype="f4")[chosen])
+    return metrics, found.model_copy(update={"miscalibration": None})  # these logits are no probabilities
 
 
 def version(number: int, metrics: dict, **lineage) -> Manifest:
@@ -36,8 +37,8 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
         'Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); always answering "fine" gives 97.6 %. '
         'The weakest class is "fault": it finds 0 of 48.',
         'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), and never answers fault.',
-        "Give the rare classes more weight with the task's `class_weight`, or try more rounds (`--rounds`) or another "
-        "`--learning-rate`.",
+        'Give the rare classes lower thresholds, as by `thresholds = {"fault": 0.024}` in the task\'s file, or try more rounds '
+        "(`--rounds`) or another `--learning-rate`.",
     ]
     assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()
 

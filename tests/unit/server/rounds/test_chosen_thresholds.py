@@ -1,0 +1,162 @@
+"""Versions with an operator's thresholds, and the runs that continue from them."""
+
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+from scipy.special import softmax
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, PublishModelRequest, RoundRequest, TaskOrigin, TaskSpec
+from edgetrain.contracts.drift import Reference
+from edgetrain.contracts.versions import VersionAccess
+from edgetrain.errors import InvalidRunInput, UsageError
+from edgetrain.federated.privacy.origins import read_version_privacy
+from edgetrain.federated.weights import decode
+from edgetrain.models.evaluation.verdicts import CHOSEN_THRESHOLDS, UNMEASURED_THRESHOLDS, verdict_on
+from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
+from edgetrain.sdk.models.registry import verify_model
+from edgetrain.sdk.privacy.budgets import read_privacy
+from edgetrain.sdk.simulation.simulate import wrap_as_federation
+from edgetrain.server.history.reading import read_facts
+from edgetrain.server.operations.schedules.planning import _keep_live_thresholds
+from edgetrain.server.reports.page import report
+from edgetrain.server.rounds.evaluate_model import evaluate_model
+from edgetrain.server.rounds.publish_model import publish_model
+from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.live_version import read_manifest
+from edgetrain.server.state.run_context import StoredContext
+from edgetrain.server.state.version_access import is_open
+from edgetrain.server.validation.run import check_run
+from edgetrain.storage.base import read_record, write_record
+from tests.helpers.fakes.programs import SPEC, ToyProgram, ToyPrograms
+from tests.helpers.rounds.federation import Federation, put_data, put_program
+from tests.helpers.rounds.privacy import published, with_origin
+
+TASK = SPEC.with_thresholds((0.7, 0.3))
+CHOICE = {"rounds": 0, "base_version": 1, "thresholds": {"yes": 0.8}, "publish": True}
+PRIVACY = {"noise_multiplier": 2, "clip_norm": 1}
+
+
+def make_world(source=None, **run):
+    """Return a federation with version 1, which has the task's thresholds."""
+    world = Federation(programs=ToyPrograms(ToyProgram(TASK)))
+    put_data(world.stores, 10, source, test_examples=400)
+    put_program(world.stores, made=TASK)
+    with_origin(world, TaskOrigin(kind="public"))
+    published(world, "first", **run)
+    return world
+
+
+def choose(world, name="choice", **given):
+    """Play a run without rounds, with each step twice, and return the version that it names."""
+    world.start(name, **CHOICE | given)
+    for _ in range(2):
+        evaluate_model(world.stores, world.sessions, world.programs, RoundRequest(run_id=name, round=1, is_last=True))
+        reply = publish_model(world.stores, PublishModelRequest(run_id=name))
+    return read_manifest(world.stores.models, "toy", reply.version)
+
+
+def read_file(world, version, name, kind):
+    return read_record(world.stores.models, keys.model_file("toy", version, name), kind)
+
+
+def compute_accuracy(world, version, threshold):
+    model = decode(world.stores.models.get(keys.model_file("toy", version, keys.WEIGHTS_FILE)))
+    test = decode(
+        world.stores.data.get(read_record(world.stores.data, keys.dataset_index("toy", "d1"), DataIndex).test.key)
+    )
+    return np.mean((softmax(test["x"] @ model["kernel"] + model["bias"], 1)[:, 1] >= threshold) == test["label"])
+
+
+def list_notes(world, **given):
+    return " ".join(check_run(StoredContext(world.stores, None), {"task": "toy", **given}).notes)
+
+
+def test_a_choice_is_a_new_version_with_the_same_weights_and_its_own_results():
+    world = make_world()
+    models, first = world.stores.models, read_manifest(world.stores.models, "toy", 1)
+    write_record(models, keys.model_file("toy", 1, keys.ACCESS_FILE), VersionAccess(is_open=False, decided_at="now"))
+    second = choose(world)
+    changed = {one.name for one, old in zip(second.files, first.files, strict=True) if one.sha256 != old.sha256}
+    assert (second.version, changed) == (2, {keys.SPEC_FILE, keys.REFERENCE_FILE})
+    assert read_file(world, 2, keys.SPEC_FILE, TaskSpec) == TASK.with_thresholds((0.2, 0.8))
+    assert second.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 2, 0.8))
+    assert first.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 1, 0.3))
+    assert first.metrics["accuracy"] != second.metrics["accuracy"]
+    assert [second.lineage[name] for name in ("weights_of", "run_id", "measured_in")] == [1, "first", "choice"]
+    subjects = [
+        {one.subject for one in read_file(world, at, keys.REFERENCE_FILE, Reference).counts.histograms} for at in (1, 2)
+    ]
+    assert subjects[0] - subjects[1] == {"answer"}
+    assert not is_open(second, models.get, world.runs.get)
+    assert all(file.intact for file in verify_model(wrap_as_federation(world.stores), second))
+    assert all(verify_run(world.runs, models, run).verified for run in ("first", "choice"))
+    assert verdict_on(second).remarks[-1] == CHOSEN_THRESHOLDS
+    assert "false alarms" in report(read_facts(world.stores, "choice"))
+
+
+def test_without_publish_the_thresholds_are_only_measured():
+    world = make_world()
+    assert choose(world, publish=False).version == 1
+    evaluation = read_facts(world.stores, "choice").evaluation
+    assert evaluation.metrics["accuracy"] == pytest.approx(compute_accuracy(world, 1, 0.8))
+    assert "When it was published" not in str(evaluation.verdict)
+
+
+@pytest.mark.parametrize("threshold", [0.8, 0.5])
+def test_later_runs_keep_them_until_the_tasks_change(threshold):
+    world = make_world()
+    choose(world, thresholds={"yes": threshold})
+    assert "keeps the thresholds that an operator has chosen for version 2" in list_notes(world, base_version=2)
+    assert _keep_live_thresholds(world.stores.models, 2, TASK)["thresholds"]["yes"] == threshold
+    assert _keep_live_thresholds(world.stores.models, 1, TASK) == {}
+    for version in (3, 4):
+        later = published(world, f"run-{version}", base_version=version - 1)
+        assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, version, threshold))
+        assert read_file(world, version, keys.SPEC_FILE, TaskSpec).thresholds == {0.8: (0.2, 0.8), 0.5: None}[threshold]
+        assert "weights_of" not in later.lineage
+    put_program(world.stores, "p2", made=SPEC.with_thresholds((0.6, 0.4)))
+    assert "The task's thresholds have changed" in list_notes(world, base_version=4)
+    assert published(world, "changed", base_version=4).lineage["thresholds"] == {"yes": 0.4, "no": 0.6}
+
+
+@pytest.mark.parametrize(
+    ("given", "named"),
+    [
+        ({"thresholds": None}, "publish: expected none"),
+        ({"rounds": 1}, "publish: expected none"),
+        ({"thresholds": {"maybe": 0.1}}, "class 'maybe'"),
+        ({"thresholds": {"yes": 10}}, "thresholds.yes"),
+    ],
+)
+def test_what_does_not_fit_is_refused_by_name(given, named):
+    with pytest.raises(InvalidRunInput, match=named):
+        make_world().start("choice", **CHOICE | given)
+
+
+def test_a_private_version_gets_other_thresholds_without_a_look_at_its_clients_examples():
+    world = make_world({"kind": "csv"}, privacy=PRIVACY)
+    deployed, first, notes = wrap_as_federation(world.stores), read_manifest(world.stores.models, "toy", 1), []
+    assert "probabilities" not in first.lineage
+    with pytest.raises(InvalidRunInput, match="version 1 is private"):
+        world.start("choice", **CHOICE)
+    before = read_privacy(deployed, "toy")
+    session = SimpleNamespace(federation=deployed, reporter=SimpleNamespace(note=notes.append))
+    second = publish_thresholds(session, first, "10%", {})
+    assert "would not cover results" in notes[0]
+    assert read_file(world, 2, keys.SPEC_FILE, TaskSpec).thresholds == (0.9, 0.1)
+    assert (second.metrics, read_version_privacy(second)) == ({}, read_version_privacy(first))
+    assert verdict_on(second).summary == f'It answers "yes" from a probability of 0.1 on. {UNMEASURED_THRESHOLDS}'
+    assert read_privacy(deployed, "toy") == before
+    assert published(world, "later", base_version=2, privacy=PRIVACY).lineage["thresholds"]["yes"] == 0.1
+    with pytest.raises(UsageError, match="has these thresholds already"):
+        publish_thresholds(session, second, 0.1, {})
+
+
+def test_a_public_test_set_measures_them_for_a_private_version():
+    world = make_world({"kind": "csv", "test_sha256": "0" * 64}, privacy=PRIVACY)
+    second = choose(world)
+    assert verdict_on(second).assessment.trades
+    assert second.lineage.keys().isdisjoint({"dataset_id", "test_dataset_id"})
+    assert read_privacy(wrap_as_federation(world.stores), "toy").without_privacy == ()
