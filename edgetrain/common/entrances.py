@@ -9,6 +9,8 @@ from typing import Final
 REWORDING: Final = ContextVar[Callable[[str], str] | None]("rewording", default=None)
 #: An item for each running command. It is not a context variable, because a command's threads belong to it, too.
 _COMMANDS: Final[list[None]] = []
+#: Whether this process is the program `edgetrain`, so that no code of a caller runs after its command.
+IS_OWN_PROCESS: Final = ContextVar("is_own_process", default=False)
 
 
 @contextmanager

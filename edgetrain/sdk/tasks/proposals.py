@@ -88,7 +88,7 @@ def open_or_generate_task(
         reporter.note(Detail(f"\n{proposal.source}"))
         note_hidden_module(file, reporter.note)
         if proposal.basis is None:
-            yield get_task_lazily(path, reporter.note)
+            yield _load_generated_task(path, reporter)
         else:  # the data and the options may contradict it, as they may an existing task
             with open_or_generate_task(path, options, reporter, frames) as task:
                 yield task
@@ -120,16 +120,24 @@ def _choose_proposer(source: str | None, options: DataOptions) -> InputKind | No
     return kind if kind.proposes and kind.formats[0].name == source else None
 
 
+def _load_generated_task(path: str, reporter: Reporter) -> "Task":
+    """Return the task of a file that has just been generated."""
+    from edgetrain.tasks.files.keras_import import loading_generated_task
+    from edgetrain.tasks.registry import get_task_lazily
+
+    with loading_generated_task():
+        return get_task_lazily(path, reporter.note)
+
+
 def _refine_draft(draft: str, refine: Callable[["Task"], Proposal], file: Path, reporter: Reporter) -> Proposal:
     """Return the final proposal for a task's file. The draft is hidden, because after a kill it would be taken for the task."""
     from edgetrain.tasks.files.memory import stop_recording
-    from edgetrain.tasks.registry import get_task_lazily
 
     with ExitStack() as stack:
         with explain_write_errors(file):
             scratch = stack.enter_context(open_scratch(file.resolve().parent))
             write_files(scratch, {file.name: draft.encode()})
-        proposal = refine(get_task_lazily(str(scratch / file.name), reporter.note))
+        proposal = refine(_load_generated_task(str(scratch / file.name), reporter))
     stop_recording()
     return proposal
 

@@ -24,6 +24,7 @@ from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Examples, ModelShapes, Task
 from edgetrain.tasks.example_identity import hold_out_rows
 from edgetrain.tasks.examples import checked_examples
+from edgetrain.tasks.files.keras_import import import_keras
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
 from edgetrain.tasks.thresholds import read_thresholds_variable
 
@@ -114,9 +115,11 @@ def prepare_keras(source: bytes) -> None:
         phase(BUILDING if "keras" in sys.modules else IMPORTING)
         with quiet():
             try:
-                import keras
+                import_keras()
             except ImportError:  # executing the file gives a better message
                 return
+        import keras
+
         phase(BUILDING)
         keras.utils.clear_session(free_memory=False)
         keras.utils.set_random_seed(SEED)
@@ -141,6 +144,7 @@ def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None =
         example = declared.shape or example
     phase(BUILDING if "keras" in sys.modules else IMPORTING)
     with quiet():
+        import_keras()
         return _of_model(path.stem, defined, attributes, settings, settings["x"].shape if "x" in settings else example)
 
 
