@@ -135,6 +135,16 @@ def list_test_rows(table: PublicTable, path: Path, seed: int) -> dict[str, Any]:
     return {part.client: sides.choose_rows(hold_out, part.client, part.x[:], part.y) for part in parts}
 
 
+def make_encoder() -> Any:
+    """Return a transformer that fills and marks gaps, scales numbers, and encodes categories."""
+    numbers = (
+        make_pipeline(SimpleImputer(add_indicator=True), StandardScaler()),
+        make_column_selector(dtype_include="number"),
+    )
+    words = OneHotEncoder(handle_unknown="ignore", sparse_output=False), make_column_selector(dtype_exclude="number")
+    return make_column_transformer(numbers, words)
+
+
 def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, float, int]:
     """Return the scores of a linear model and of trees on the rows that an import holds out, and their number. pandas reads the files."""
     files = sorted(path.iterdir()) if path.is_dir() else [path]
@@ -157,11 +167,6 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
     tested = np.concatenate([chosen[name] for name in frames])
     x = pd.concat(frames.values())
     y = x.pop(table.label)
-    numbers = (
-        make_pipeline(SimpleImputer(add_indicator=True), StandardScaler()),
-        make_column_selector(dtype_include="number"),
-    )
-    words = OneHotEncoder(handle_unknown="ignore", sparse_output=False), make_column_selector(dtype_exclude="number")
     linear = LinearRegression() if y.dtype.kind == "f" else LogisticRegression(max_iter=5_000)
     trees = (HistGradientBoostingRegressor if y.dtype.kind == "f" else HistGradientBoostingClassifier)(
         random_state=seed
@@ -174,7 +179,7 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
     def score(estimator: Any) -> float:
         if table.has_rare_classes:
             estimator.set_params(class_weight="balanced")
-        encoder = make_column_transformer(numbers, words)
+        encoder = make_encoder()
         if text := table.options.get(
             "text_column"
         ):  # the trees take only dense inputs, so they get the commonest words
