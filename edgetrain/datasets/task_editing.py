@@ -9,11 +9,11 @@ from edgetrain.common.text.source_edits import SourceFile
 from edgetrain.datasets.growth import Growth
 from edgetrain.datasets.proposals import (
     KNOWN_COLUMNS,
-    MIN_WEIGHTED_ROWS,
     format_column,
     format_known_columns,
     quote_text,
 )
+from edgetrain.datasets.tables.class_counts import MIN_CLASS_ROWS
 from edgetrain.errors import TaskInvalid
 from edgetrain.inputs.tables.columns import name_category
 from edgetrain.tasks.base import Task
@@ -95,7 +95,7 @@ class TaskFile(SourceFile):
         most, weight = max(zip((growth.counts.get(name, 0) for name in task.labels), weights, strict=True))
         entries = []
         for name, count in growth.classes.items():
-            own = most * weight / max(count, MIN_WEIGHTED_ROWS) if most * weight * count else 1
+            own = most * weight / max(count, MIN_CLASS_ROWS) if most * weight * count else 1
             entry = repr(float(f"{own:.3g}"))
             if isinstance(node, ast.Dict):
                 entry = f"{quote_text(name)}: {entry}"
@@ -114,7 +114,7 @@ class TaskFile(SourceFile):
         most, threshold = max(zip((growth.counts.get(name, 0) for name in task.labels), earlier, strict=True))
         thresholds = dict(zip(task.labels, earlier, strict=True))
         for name, count in growth.classes.items():
-            thresholds[name] = threshold * max(count, MIN_WEIGHTED_ROWS) / most if most and count else threshold
+            thresholds[name] = threshold * max(count, MIN_CLASS_ROWS) / most if most and count else threshold
         total = sum(thresholds.values())
         entries = [
             f"{quote_text(name)}: {min(float(f'{own / total:.3g}'), MAX_THRESHOLD)!r}"

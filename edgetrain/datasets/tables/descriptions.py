@@ -22,7 +22,7 @@ from edgetrain.contracts.sites.descriptions import (
     DatePart,
     SiteColumn,
 )
-from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
+from edgetrain.datasets.proposals import TREES_ARE_BETTER, chooses_trees, explain_settings, task_source
 from edgetrain.datasets.tables.client_numbers import MIN_VALUES
 from edgetrain.datasets.tables.differences import describe_disjoint_values, stray_classes
 from edgetrain.datasets.tables.survey import (
@@ -152,6 +152,8 @@ def propose_task_source(
             f"A class with fewer than {description.min_group:,} rows at each site may be missing. Add it to `labels`, because sites skip "
             "the rows of other classes."
         )
+    if model is None and not encoding.text_inputs:
+        reasons.append(f"{TREES_ARE_BETTER}: try `--model trees` for another task, if the sites may share sums.")
     return task_source(
         survey, is_weighted=len(columns) < len(description.columns), has_trees=chooses_trees(model)
     ), reasons

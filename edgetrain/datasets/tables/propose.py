@@ -1,5 +1,6 @@
 """Generate a task for tables: from their rows or a sample, from the network of the same name, or from public values alone."""
 
+import shlex
 from functools import partial
 from typing import Final
 
@@ -10,14 +11,14 @@ from edgetrain.contracts.learners import Trees
 from edgetrain.datasets.from_options import choose_hold_out, open_named_tables, parse_learned
 from edgetrain.datasets.kinds import Proposal, TaskRequest
 from edgetrain.datasets.options import DataOptions
-from edgetrain.datasets.proposals import chooses_trees, explain_settings, task_source
+from edgetrain.datasets.proposals import TREES_ARE_BETTER, chooses_trees, explain_settings, task_source
 from edgetrain.datasets.public_values import parse_public_values
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.datasets.tables.public_columns import PublicValues, derive_survey, describe_tables, with_statistics
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.datasets.tables.samples import explain_columns, explain_label, survey_sample
 from edgetrain.datasets.tables.survey import TableSurvey, survey_tables
-from edgetrain.datasets.tables.with_trees import propose_from_network
+from edgetrain.datasets.tables.with_trees import name_new_trees_task, propose_from_network
 from edgetrain.errors import UsageError
 from edgetrain.tasks.base import Task
 
@@ -52,6 +53,10 @@ def propose_task(request: TaskRequest) -> Proposal:
     reasons = explain_settings(survey, can_learn=True, can_keep=True)
     if survey.is_log:
         reasons.append(LOOKS_LIKE_LOG)
+    # Trees take no noise, for which public values are given, and they do worse on free text.
+    suits_trees = public is None and not survey.columns.text_inputs
+    if suits_trees and request.model is None and (trees := name_new_trees_task(request.file)) is not None:
+        reasons.append(f"{TREES_ARE_BETTER}: try `--task {shlex.quote(trees)} --model trees`.")
     return Proposal(task_source(survey, has_trees=has_trees), reasons, refine)
 
 

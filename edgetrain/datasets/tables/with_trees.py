@@ -6,21 +6,32 @@ from itertools import count
 from pathlib import Path
 
 from edgetrain.common.text.names import plain
-from edgetrain.datasets.proposals import OF_CLIENTS, format_weights_and_metrics, task_source
+from edgetrain.datasets.proposals import OF_CLIENTS, format_assignment, format_by_class, quote_text, task_source
+from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.datasets.tables.survey import TableSurvey
 from edgetrain.datasets.task_editing import TaskFile
+from edgetrain.ids import is_id
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.model_file import GENERATED
 from edgetrain.tasks.kinds import METRICS_OF_KIND, metric_named
 from edgetrain.tasks.registry import get_task_lazily
+from edgetrain.tasks.thresholds import thresholds_of
 
 
 def choose_trees_file(network: Path) -> Path:
     """Return a file that does not exist yet, and would be generated from this one."""
     files = (network.with_stem(f"{network.stem}_trees{number if number > 1 else ''}") for number in count(1))
     return next(file for file in files if not file.exists())
+
+
+def name_new_trees_task(network: Path) -> str | None:
+    """Return the value of `--task` that generates trees from this file, or None if its name would be too long."""
+    new = choose_trees_file(network)
+    if not is_id(new.stem):
+        return None
+    return new.stem if new.parent == Path() else str(new)
 
 
 def is_generated(file: Path) -> bool:
@@ -49,7 +60,25 @@ def propose_from_network(file: Path, label_column: str | None, note: Callable[[s
     classes = task.labels if task.kind == "classification" else ()
     unused = tuple(name for name in dict.fromkeys(text.list_known_columns()) if name not in columns.names)
     survey = TableSurvey(label, "", classes, "", Spread(), columns, {}, rows=0, clients=0, unused=unused)
-    metrics = () if task.metrics == METRICS_OF_KIND[task.kind] else tuple(filter(metric_named, task.metrics))
-    weights = format_weights_and_metrics(classes, class_weight_of(task), metrics)
     origin = task.task_origin or OF_CLIENTS
-    return network, task_source(survey, origin, is_weighted=task.weighted, has_trees=True, weights=weights)
+    settings = _copy_class_settings(task, note)
+    return network, task_source(survey, origin, is_weighted=task.weighted, has_trees=True, class_settings=settings)
+
+
+def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
+    """Return the lines with a task's thresholds and metrics. Its class weights become thresholds where they can."""
+    own_weights = class_weight_of(task)
+    weights, thresholds = replace_class_weights(own_weights, thresholds_of(task))
+    if weights != own_weights:
+        note(f"The trees get `thresholds` for the `class_weight` of {task.name}, so that their probabilities are true.")
+    lines = []
+    if isinstance(weights, str):
+        lines.append(f"class_weight = {quote_text(weights)}")
+    elif weights is not None:
+        lines.append(format_by_class("class_weight", dict(zip(task.labels, weights, strict=True))))
+    if thresholds is not None:
+        lines.append(format_by_class("thresholds", dict(zip(task.labels, thresholds, strict=True))))
+    metrics = [quote_text(name) for name in task.metrics if metric_named(name)]
+    if metrics and task.metrics != METRICS_OF_KIND[task.kind]:
+        lines.append(format_assignment("metrics", metrics, "()"))
+    return "".join(f"{line}\n" for line in lines)

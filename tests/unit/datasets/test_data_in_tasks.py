@@ -27,7 +27,7 @@ def make_table(label: str = "label.txt") -> pd.DataFrame:
         "number.json": rng.normal(size=ROWS),
         "category.toml": rng.choice(["one.yaml", "other.yml"], ROWS),
         "unused.txt": [f"row-{row}" for row in range(ROWS)],
-        label: np.where(np.arange(ROWS) % 20, *CLASSES),  # a rare class gets a weight
+        label: np.where(np.arange(ROWS) % 20, *CLASSES),  # a rare class gets a threshold
     }
     return pd.DataFrame(columns)
 

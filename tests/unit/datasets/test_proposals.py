@@ -6,15 +6,18 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 import numpy as np
+import pandas as pd
 import pytest
+from sklearn.metrics import balanced_accuracy_score, log_loss
 
+import edgetrain
 from edgetrain.contracts import FedSgd, TaskOrigin
 from edgetrain.datasets.holdout.train_test_split import HoldOut
 from edgetrain.datasets.proposals import task_source
 from edgetrain.datasets.tables.survey import survey_tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.survey import Spread
-from edgetrain.tables import Category, Date, Number
+from edgetrain.tables import Category, Columns, Date, Number
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.tables import table_source, tables_in
 
@@ -265,54 +268,76 @@ def test_the_network_grows_with_the_rows_unless_they_must_not_show(folder, rows,
         ({"rows": 6_000}, FedSgd(weight_decay=0.001)),
         ({"rows": 40}, FedSgd(rounds=50, weight_decay=0.05)),
         ({"rows": 600}, FedSgd(rounds=50, weight_decay=0.02)),
-        ({"rows": 6_000, "counts": (5_900, 100)}, FedSgd(weight_decay=0.015)),
+        ({"rows": 600, "counts": (590, 10)}, FedSgd()),
+        ({"rows": 600, "counts": (590, 10), "is_divided": True}, FedSgd()),
         ({"is_divided": True}, None),
         ({"clients": 1}, None),
     ],
 )
-def test_real_clients_get_fedsgd_with_a_weight_decay_for_their_rows(folder, changed, fedsgd):
+def test_real_clients_and_rare_classes_get_fedsgd(folder, changed, fedsgd):
     survey = survey_tables(tables_in(folder(["a", "b", "kind"], _rows("xyxy"), _rows("yxyx"))))
     defined: dict = {}
     exec(task_source(replace(survey, **changed)), defined)  # noqa: S102
     assert defined["run_defaults"].fedsgd == fedsgd
 
 
-@pytest.mark.parametrize(("faults", "weights"), [(20, {"no": 0.526, "yes": 20.0}), (41, None)])
-def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(folder, faults, weights):
+@pytest.mark.parametrize(("faults", "thresholds"), [(21, {"1": 0.052}), (3, {"1": 0.025}), (41, None)])
+@pytest.mark.parametrize("has_trees", [False, True])
+def test_rare_classes_get_thresholds_from_all_clients_and_a_metric_that_shows_them(
+    folder, faults, thresholds, has_trees
+):
     """The first client has no row of the rare class, and the second spells both classes differently."""
     first, second = (
         [[size, "no"] for size in FRACTIONS[:200]],
         [[FRACTIONS[at], "TRUE" if at < faults else "FALSE"] for at in range(200)],
     )
-    source = task_source(survey_tables(tables_in(folder(["size", "label"], first, second))))
+    source = task_source(survey_tables(tables_in(folder(["size", "label"], first, second))), has_trees=has_trees)
     defined: dict = {}
     exec(source, defined)  # noqa: S102
-    if weights is None:
-        assert ("class_weight" in defined, defined["metrics"]) == (False, ("accuracy", "balanced_accuracy"))
-        return
-    assert [*defined["class_weight"].values()] == [*weights.values()]
-    assert [*defined["class_weight"]] == [*defined["labels"]]
-    assert defined["metrics"] == ("balanced_accuracy", "accuracy")
-    assert defined["client"].weight_decay == pytest.approx(2 * 1.5 / (4 / (1 / 380 + 1 / 20)) ** 0.5, rel=0.02)
+    assert "class_weight" not in defined
+    assert defined.get("thresholds") == thresholds
+    assert defined["metrics"][0] == ("balanced_accuracy" if thresholds else "accuracy")
 
 
 @pytest.mark.parametrize(
-    ("counts", "changed", "factor", "widths"),
+    ("counts", "changed", "widths"),
     [
-        ((900, 10), {}, 2, ["32"]),
-        ((900, 40), {}, 1.5, ["32"]),
-        ((20_000, 400), {}, 1.05, ["32"]),
-        ((20_000, 500), {}, 1, ["128", "128"]),
-        ((20_000, 490, 10), {"classes": ("x", "y", "z")}, 1, ["128", "128"]),
-        ((900, 40), {"is_sample": True}, 1, ["32"]),
+        ((20_000, 400), {}, ["32"]),
+        ((20_000, 500), {}, ["128", "128"]),
+        ((20_000, 490, 10), {"classes": ("x", "y", "z")}, ["128", "128"]),
     ],
 )
-def test_few_rare_rows_get_more_than_balanced_weight_in_a_small_network(folder, counts, changed, factor, widths):
+def test_few_rare_rows_get_a_small_network(folder, counts, changed, widths):
     survey = survey_tables(tables_in(folder(["a", "b", "kind"], _rows("xyxy"))))
     survey = replace(survey, counts=counts, rows=sum(counts), **changed)
     assert re.findall(r"Dense\((\d+)", task_source(survey)) == widths
-    for has_trees, expected in ((False, factor), (True, 1)):
-        defined: dict = {}
-        exec(task_source(survey, has_trees=has_trees), defined)  # noqa: S102
-        usual, *rare = np.multiply([*defined["class_weight"].values()], counts)
-        np.testing.assert_allclose(rare, expected * usual, rtol=0.01)
+
+
+@pytest.mark.parametrize(("inputs", "penalty"), [(29, []), (120, ["l1=0.0047, l2=0.0"])])
+def test_only_a_wide_table_gets_a_penalty_without_rare_classes(folder, inputs, penalty):
+    survey = survey_tables(tables_in(folder(["a", "b", "kind"], _rows("xyxy"))))
+    columns = Columns(*(Number(f"x{at}", mean=0.0, deviation=1.0) for at in range(inputs)))
+    survey = replace(survey, columns=columns, counts=(500, 500), rows=1_000)
+    assert re.findall(r"L1L2\((.*)\)", task_source(survey)) == penalty
+    assert "regularizers" not in task_source(survey, TaskOrigin(kind="public"))
+
+
+@pytest.mark.tensorflow
+def test_a_network_has_true_probabilities_although_clients_have_other_shares_of_the_rare_class(tmp_path, monkeypatch):
+    """The labels are drawn from known probabilities, which depend on two of forty columns."""
+    monkeypatch.chdir(tmp_path)
+    rng = np.random.default_rng(1)
+    x = rng.normal(size=(6_000, 40)).round(2)
+    true = 1 / (1 + np.exp(4.2 - 1.5 * x[:, 0] - 0.8 * x[:, 1]))
+    fails = rng.random(len(x)) < true
+    table = pd.DataFrame(x).add_prefix("x").assign(state=np.where(fails, "fails", "works"))
+    table[:3_000].to_csv("old.csv", index=False)
+    result = edgetrain.simulate(
+        "pumps", data="old.csv", label_column="state", clients=5, alpha=0.5, baselines=False, processes=1
+    )
+    answers = result.predict(table[3_000:])
+    true, fails = true[3_000:], fails[3_000:]
+    assert answers.values[:, 0].mean() == pytest.approx(true.mean(), rel=0.25)
+    assert log_loss(fails, answers.values[:, 0]) < 1.1 * log_loss(fails, true)
+    found = np.array(answers.classes) == "fails"
+    assert balanced_accuracy_score(fails, found) > balanced_accuracy_score(fails, true > true.mean()) - 0.04

@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 
 import edgetrain
+from edgetrain.common.reporter import Notes
 from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
@@ -157,17 +158,61 @@ def test_arrays_are_tables_with_gaps():
     assert right > 0.8
 
 
-def test_a_task_that_is_named_after_another_keeps_its_edits():
+@pytest.mark.parametrize(
+    "edit", ['thresholds = {"worn": 0.125}', 'class_weight = "balanced"', 'class_weight = {"worn": 0}']
+)
+def test_a_task_that_is_named_after_another_keeps_its_edits(edit):
     rows, y = draw_rows()
     frames = {"all": rows.assign(state=np.where(y > 1, "worn", "ok"))}
     options = edgetrain.DataOptions(label_column="state", ignore_column="noise")
     with open_or_generate_task("wear", options, frames=frames, model="trees"), Path("wear.py").open("a") as file:
-        file.write('class_weight = {"worn": 3}\nmetrics = ("auc",)\n')
+        file.write(f'{edit}\nmetrics = ("auc",)\n')
     with open_or_generate_task("wear_trees", edgetrain.DataOptions(), frames=frames, model="trees") as task:
         derived, edited = (
             build_program(one).spec.model_dump(exclude={"task", "title"}) for one in (task, get_task("wear"))
         )
     assert derived == edited
+
+
+@pytest.mark.parametrize(
+    ("edit", "thresholds"),
+    [
+        ('class_weight = {"ok": 0.521, "worn": 12.5}', {"ok": 0.96, "worn": 0.04}),
+        ('class_weight = {"worn": 3}\nthresholds = {"worn": 0.25}', {"ok": 0.9, "worn": 0.1}),
+        ('class_weight = {"worn": 1000}', {"ok": 0.99, "worn": 0.001}),
+    ],
+)
+def test_trees_get_thresholds_for_the_class_weights_of_an_earlier_file(edit, thresholds):
+    rows, y = draw_rows()
+    frames = {"all": rows.assign(state=np.where(y > 1, "worn", "ok"))}
+    options = edgetrain.DataOptions(label_column="state")
+    with open_or_generate_task("wear", options, frames=frames), Path("wear.py").open("a") as file:
+        file.write(f"{edit}\n")
+    said = []
+    with open_or_generate_task("wear_trees", options, Notes(said.append), frames, model="trees") as task:
+        assert (task.class_weight, task.thresholds) == (None, thresholds)
+    assert "The trees get `thresholds` for the `class_weight` of wear, so that their probabilities are true." in said
+
+
+@pytest.mark.parametrize(
+    ("options", "model", "is_named"),
+    [
+        ({}, None, True),
+        ({}, "trees", False),
+        ({"text_column": "remark"}, None, False),
+        ({"bounds": {"size": (0, 50)}, "classes": ["ok", "worn"]}, None, False),
+    ],
+)
+def test_a_new_network_names_trees_once_where_they_suit(options, model, is_named):
+    states = ["ok", "worn"] * 25
+    frames = {"all": pd.DataFrame({"size": np.arange(50) * 7 % 50 / 2, "remark": "it hums", "state": states})}
+    frames["all"].loc[::3, "remark"] = "it rattles a lot"
+    given = edgetrain.DataOptions(label_column="state", **options)
+    said = []
+    for _ in range(2):
+        with open_or_generate_task("wear", given, Notes(said.append), frames, model=model):
+            pass
+    assert " ".join(said).count("try `--task wear_trees --model trees`") == is_named
 
 
 def test_a_mean_between_two_roundings_does_not_depend_on_the_division():

@@ -12,8 +12,7 @@ from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.datasets.tables.with_trees import choose_trees_file, find_label_column, is_generated
-from edgetrain.ids import is_id
+from edgetrain.datasets.tables.with_trees import find_label_column, is_generated, name_new_trees_task
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.validation.run_options import OPTIONS
 from edgetrain.tasks.base import Task
@@ -71,8 +70,7 @@ def name_trees_task(task: Task, spec: TaskSpec) -> str | None:
         or not (spec.has_table_defaults and is_generated(file) and find_label_column(task))
     ):
         return None
-    new = choose_trees_file(file)
-    return None if spec.own_metrics or not is_id(new.stem) else new.stem if new.parent == Path() else str(new)
+    return None if spec.own_metrics else name_new_trees_task(file)
 
 
 def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[str, object]) -> Iterator[Advice]:

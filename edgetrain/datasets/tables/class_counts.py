@@ -1,0 +1,86 @@
+"""Choose a generated classifier's thresholds, penalties and first bias from the rows of each class (ADR 53)."""
+
+import math
+from collections.abc import Sequence
+from typing import Final
+
+from edgetrain.contracts.tasks import ClassWeight, Thresholds
+
+#: If one class has this share of the rows, the others are rare: always answering it would look like a good model.
+DOMINANT_CLASS_SHARE: Final = 0.9
+#: A class with fewer rows, which may be a typo, counts as if it had this many.
+MIN_CLASS_ROWS: Final = 10
+#: Keras's penalties, in standard errors of the largest class's share. That is about the gradient which an input has by chance.
+RARE_L1: Final = 0.35
+RARE_L2: Final = 0.25
+#: Without rare classes, a table with at least WIDE_INPUTS inputs gets this L1 penalty besides its weight decay.
+WIDE_L1: Final = 0.15
+#: The L1 penalties hold for this many inputs, and grow with their root.
+WIDE_INPUTS: Final = 30
+#: The largest threshold with two digits.
+MAX_THRESHOLD: Final = 0.99
+
+
+def has_rare_classes(counts: Sequence[int]) -> bool:
+    """Return whether the rows were counted by class, and nearly all have the same one."""
+    return bool(counts) and max(counts) >= DOMINANT_CLASS_SHARE * sum(counts)
+
+
+def count_rare_rows(counts: Sequence[int]) -> int:
+    """Return the number of rows outside the most frequent class."""
+    return sum(counts) - max(counts)
+
+
+def choose_thresholds(counts: Sequence[int]) -> dict[int, float]:
+    """Return the rare classes' shares by their numbers. As thresholds of true probabilities, they give the best balanced accuracy."""
+    usual = counts.index(max(counts))
+    rows = [max(count, MIN_CLASS_ROWS) for count in counts]
+    return {number: _round(own / sum(rows)) for number, own in enumerate(rows) if number != usual}
+
+
+def replace_class_weights(
+    weights: ClassWeight | None, thresholds: Thresholds | None
+) -> tuple[ClassWeight | None, Thresholds | None]:
+    """Return the weights and thresholds of a model that decides alike, but has true probabilities.
+
+    A weight multiplies its class's odds, as does dividing its threshold by it. `balanced` and a weight of 0 have no such threshold.
+    """
+    if not isinstance(weights, tuple) or not all(weights):
+        return weights, thresholds
+    earlier = thresholds or (1.0,) * len(weights)
+    ratios = [threshold / weight for threshold, weight in zip(earlier, weights, strict=True)]
+    replaced = tuple(min(_round(ratio / sum(ratios)), MAX_THRESHOLD) for ratio in ratios)
+    return None, replaced if len(set(replaced)) > 1 else None
+
+
+def choose_l1(counts: Sequence[int], inputs: int) -> float:
+    """Return the L1 penalty of a network's first kernel, or 0."""
+    if has_rare_classes(counts):
+        factor = RARE_L1
+    elif counts and inputs >= WIDE_INPUTS:
+        factor = WIDE_L1
+    else:
+        return 0.0
+    return _round(factor * _compute_standard_error(counts) * math.sqrt(inputs / WIDE_INPUTS))
+
+
+def choose_l2(counts: Sequence[int]) -> float:
+    """Return the L2 penalty of a network's kernels, or 0. It replaces the weight decay, which would pull the biases to equal shares."""
+    return _round(RARE_L2 * _compute_standard_error(counts)) if has_rare_classes(counts) else 0.0
+
+
+def choose_first_bias(counts: Sequence[int]) -> float:
+    """Return the first bias of the most frequent class: the logarithm of its rows, relative to the mean of the other classes."""
+    others = max(count_rare_rows(counts) / (len(counts) - 1), 1)
+    return _round(math.log(max(counts) / others))
+
+
+def _compute_standard_error(counts: Sequence[int]) -> float:
+    """Return the standard error of the most frequent class's share."""
+    rows = sum(counts)
+    return math.sqrt(max(counts) * max(count_rare_rows(counts), 1) / rows**3)
+
+
+def _round(value: float) -> float:
+    """Round to two digits, so that a task's file shows no exact count."""
+    return float(f"{value:.2g}")
