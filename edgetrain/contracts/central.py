@@ -199,6 +199,11 @@ class ScoredModel(Contract):
     thresholds: Thresholds | None = optional(
         "Those that an operator has chosen for the base version, if they are kept."
     )
+    remarks: tuple[str, ...] = Field(
+        default=(),
+        exclude_if=lambda remarks: not remarks,
+        description="What has become of the base version's thresholds.",
+    )
 
 
 class RegisteredModel(Contract):

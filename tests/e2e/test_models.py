@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
+import edgetrain
 from edgetrain import keys
 from edgetrain.contracts.devices import Rollout, StagePlan
 from edgetrain.contracts.drift import ENDPOINT, Counts, CountsPart, Histogram, ReceivedCounts
@@ -25,6 +26,7 @@ from tests.helpers.browser.site import SCREENS, Open, Site
 from tests.helpers.browser.views import Looking
 from tests.helpers.cloud.player import TASK, Player
 from tests.helpers.fakes.schedules import store_schedule
+from tests.helpers.pumps import make_pumps
 
 
 def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
@@ -69,6 +71,27 @@ def confirm(tab: Page, button: str, **fields: str) -> None:
     for name, value in fields.items():
         tab.get_by_label(name.replace("_", " ")).fill(value)
     tab.get_by_role("dialog").locator("[type=submit]").click()
+
+
+def test_an_operator_chooses_a_row_of_the_thresholds(
+    site: Site, see: Open, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    deployment = edgetrain.connect(data_dir=site.api.cloud.data_dir, progress=False)
+    deployment.import_data("wear", data=make_pumps(5000, seed=0), label_column="state", clients=2, model="trees")
+    (trade,) = deployment.federate("wear", rounds=6).wait().verdict.assessment.trades
+    row = next(one for one in trade.rows if not one.is_current)
+    tab = see(person=site.operator).page
+    tab.goto(f"{site.url}/#models/wear")
+    tab.get_by_role("button", name="Details").click()
+    rows = tab.get_by_role("table", name='Thresholds for "fails"').get_by_role("row")
+    expect(rows).to_have_count(1 + len(trade.rows))
+    tab.get_by_role("button", name=f"Choose the threshold {row.threshold:g} for fails").click()
+    tab.get_by_role("dialog").get_by_role("button", name="Publish").click()
+    expect(tab.locator("#run-status")).to_contain_text("published as version 2", timeout=60_000)
+    current = [f"{row.found:,}", f"{row.false_alarms:,}", re.compile("%"), "current"]
+    expect(rows.filter(has_text="current").get_by_role("cell")).to_have_text(current)
+    assert deployment.models.show("wear", 2).lineage["thresholds"]["fails"] == row.threshold
 
 
 def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two_versions: str) -> None:

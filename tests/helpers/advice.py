@@ -42,6 +42,15 @@ FOLLOWED: Final = {
         "live_comparison.py: evaluate --data",
         "side_history.py: evaluate --data",
     ),
+    "integration/cli/test_thresholds.py::test_from_the_table_to_a_live_version_with_another_threshold": (
+        "choose_thresholds.py: models promote {} --version {}",
+        "kept_thresholds.py: models choose-thresholds",
+        "probabilities.py: --threshold",
+        "probabilities.py: --{}",
+        "probabilities.py: evaluate",
+        "probabilities.py: models choose-thresholds",
+        "verdicts.py: evaluate --data",
+    ),
     "integration/devices/test_from_a_sample.py::test_four_commands_and_two_on_each_device_lead_to_answers": (
         "tasks.py: devices enrol {} --count N --task {}",
         "tasks.py: sites invite NAME --task {} --server",

@@ -75,10 +75,10 @@ def list_trade_cells(trade: Trade, *, space: str = " ") -> list[list[str]]:
 def warn_of_miscalibration(verdict: Verdict, *, is_private: bool) -> Verdict:
     """Return the verdict with a warning and its remedy, if the probabilities are clearly off.
 
-    A poor model has to learn first, so it gets none, unless its task is the cause.
+    A model that has a warning already has to learn first, so it gets no second one, unless its task is the cause.
     """
     found = verdict.assessment
-    if found is None or (fault := found.miscalibration) is None or (verdict.is_poor and not fault.has_class_weight):
+    if found is None or (fault := found.miscalibration) is None or (verdict.warning and not fault.has_class_weight):
         return verdict
     warnings = verdict.warning, _describe_miscalibration(fault)
     remedies = verdict.advice, _advise_on_miscalibration(fault, found, is_private=is_private)

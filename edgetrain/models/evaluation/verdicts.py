@@ -5,7 +5,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.common.text.figures import format_metric, name_metric
-from edgetrain.contracts import Manifest, MetricSpread, metric_of
+from edgetrain.contracts import Manifest, MetricSpread, ScoredModel, metric_of
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
@@ -144,6 +144,12 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
     if verdict is None or TASK_THRESHOLDS not in lineage:
         return verdict
     return verdict.model_copy(update={"remarks": (*verdict.remarks, CHOSEN_THRESHOLDS)})
+
+
+def judge_training(scored: ScoredModel) -> Verdict | None:
+    """Return the verdict on the model of a central training."""
+    verdict = verdict_of(scored.metrics, scored.quality, is_federated=False)
+    return None if verdict is None else verdict.model_copy(update={"remarks": (*verdict.remarks, *scored.remarks)})
 
 
 def find_rare_class(manifest: Manifest) -> str | None:

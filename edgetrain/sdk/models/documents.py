@@ -190,7 +190,7 @@ class PredictionsDocument(Document):
         "If each step has a class: for each row, step and label."
     )
     classes: tuple[str, ...] | None = Field(
-        description="The most likely class of each row, empty for silence; null if the task has no classes."
+        description="The predicted class of each row, empty for silence; null if the task has no classes."
     )
     lines: list[int] = Field(description="The number of each row in the file.")
     notes: tuple[str, ...] = Field(
@@ -206,6 +206,7 @@ class PredictionsDocument(Document):
     )
     ends: tuple[int | float | str, ...] | None = optional("Of each window, as `starts`.")
     at: tuple[int | float | str, ...] | None = optional("Of each forecast: the time that is forecast, as `starts`.")
+    thresholds: tuple[float, ...] | None = optional("Those of the `labels` that have decided the classes.")
 
     @classmethod
     def from_result(cls, found: "Predictions") -> Self:

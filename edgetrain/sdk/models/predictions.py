@@ -13,6 +13,7 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.clients.device.home import belongs_to_device
+from edgetrain.common.decisions import decide_classes
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.option_words import as_flag
@@ -53,7 +54,7 @@ class Predictions:
         labels: The task's classes, labels or numbers.
         values: For each row and each of `labels`, the probability, the predicted number, or the score of the best object. If each step
             has a class: [rows, *steps, labels].
-        classes: The most likely class of each row; None if a row has no single class. It is empty for silence.
+        classes: The predicted class of each row; None if a row has no single class. It is empty for silence.
         lines: The number of each row in its table's file; otherwise counted from 0.
         notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers.
         files: The file of each row, if they are images' files or in several files. Several recordings' bytes are numbered from 0.
@@ -62,6 +63,7 @@ class Predictions:
         starts: Where each window begins: in its log's own time (a number, or a date in ISO 8601), or in seconds of its sound.
         ends: Where it ends. For a forecast, this is the time of its last reading.
         at: The time that each forecast is for.
+        thresholds: Those of the `labels` that have decided the classes; None if the most likely class has won.
     """
 
     labels: tuple[str, ...]
@@ -75,6 +77,7 @@ class Predictions:
     starts: tuple[float | str, ...] | None = None
     ends: tuple[float | str, ...] | None = None
     at: tuple[float | str, ...] | None = None
+    thresholds: tuple[float, ...] | None = None
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
         """Write them as CSV: the file if there are `files`, the line or a window's times, the class, and a column for each label.
@@ -114,9 +117,10 @@ class Predictions:
             yield from zip(*first.values(), *columns, strict=True)
             return
         yield [*first, "step", "prediction", *labels]
-        for place, steps in zip(places, self.values.reshape(len(self.values), -1, len(labels)).tolist(), strict=True):
-            for step, values in enumerate(steps):
-                yield [*place, step, labels[values.index(max(values))], *(f"{value:.7g}" for value in values)]
+        for place, steps in zip(places, self.values.reshape(len(self.values), -1, len(labels)), strict=True):
+            chosen = decide_classes(steps, self.thresholds).tolist()
+            for step, values in enumerate(steps.tolist()):
+                yield [*place, step, labels[chosen[step]], *(f"{value:.7g}" for value in values)]
 
 
 @word_for_python()
@@ -268,6 +272,7 @@ def answer_in_batches(
                 starts=times.get("start"),
                 ends=times.get("end"),
                 at=times.get("at"),
+                thresholds=answers.interface.thresholds,
             )
             done += len(batch)
     if held is not None:

@@ -13,7 +13,7 @@ from edgetrain import keys
 from edgetrain.contracts import ScoredModel, TrainingInput, TrainingRecord
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
 from edgetrain.ids import is_id
-from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.evaluation.verdicts import judge_training
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
@@ -152,7 +152,7 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         interface_change=None if scored is None else scored.interface_change,
         carried=() if scored is None else scored.carried,
         history=() if scored is None else scored.history,
-        verdict=None if scored is None else verdict_of(scored.metrics, scored.quality, is_federated=False),
+        verdict=None if scored is None else judge_training(scored),
     )
 
 

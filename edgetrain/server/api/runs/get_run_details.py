@@ -100,7 +100,8 @@ def _verdict(stores: Stores, row: RunRow, *, is_admin: bool) -> Verdict | None:
     verdict = verdict_on(manifest, None if whole is None else whole.quality)
     if verdict is None or manifest.lineage.get("keep") != "best":
         return verdict
-    return verdict.model_copy(update={"remarks": (name_best_round(manifest.lineage["round"], row.rounds_done),)})
+    chosen = name_best_round(manifest.lineage["round"], row.rounds_done)
+    return verdict.model_copy(update={"remarks": (*verdict.remarks, chosen)})
 
 
 def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:

@@ -6,7 +6,7 @@ from functools import cache, partial
 
 from edgetrain import keys, limits
 from edgetrain.contracts import ScoredModel, TrainingRecord
-from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.evaluation.verdicts import judge_training
 from edgetrain.server.api.callers import check_admin
 from edgetrain.server.api.http import Request, Response, fresh, page_after, read_query
 from edgetrain.server.api.queries import TrainingsQuery
@@ -49,7 +49,7 @@ class Trainings:
             input=record.input.model_dump(mode="json", exclude={"training_id", "release_terms"}),
             result=RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None,
             live_value=live.get(shown.name),
-            verdict=None if scored is None else verdict_of(metrics, scored.quality, is_federated=False),
+            verdict=None if scored is None else judge_training(scored),
             history=scored.history if scored is not None and has_history else (),
         )
 

@@ -15,7 +15,7 @@ from edgetrain.contracts import (
     TrainingRecord,
 )
 from edgetrain.contracts.verdicts import Verdict
-from edgetrain.models.evaluation.verdicts import verdict_of
+from edgetrain.models.evaluation.verdicts import judge_training
 from edgetrain.server.reports.image_files import read_inputs
 from edgetrain.server.reports.seen_images import ShownInput
 from edgetrain.server.state.central.jobs import Jobs, JobUsage
@@ -88,7 +88,7 @@ class TrainingFacts:
     def verdict(self) -> Verdict | None:
         """Return how good a detector is, once it is scored."""
         scored = self.scored
-        return None if scored is None else verdict_of(scored.metrics, scored.quality, is_federated=False)
+        return None if scored is None else judge_training(scored)
 
 
 def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> TrainingFacts:

@@ -167,3 +167,9 @@ def test_differences_between_whole_clients_are_no_evidence():
 def test_an_assessment_of_an_earlier_release_opens_without_any_of_this():
     found = Assessment.from_lineage({ASSESSMENT: {"metric": "accuracy", "examples": 40}})
     assert (found.thresholds, found.trades, found.miscalibration) == ({}, (), None)
+
+
+def test_a_model_that_never_gives_a_class_gets_only_that_warning():
+    truth, logits = draw([0.2] * 5, 2000)
+    logits[:, 0] -= 20
+    assert judge(name_classes(5), truth, logits).warning == "Warning: this model never answers c0."

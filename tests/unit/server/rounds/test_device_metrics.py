@@ -442,6 +442,22 @@ def test_devices_measure_a_version_in_a_run_without_rounds(fleet: Mixed, is_mask
     assert (found.metrics["accuracy"], found.examples, found.devices) == (pytest.approx(0.6), 50, tuple(THREE))
 
 
+def test_devices_measure_the_thresholds_that_a_run_publishes(fleet: Mixed) -> None:
+    put_version(fleet.stores)
+    start(fleet, 1, rounds=0, base_version=1, thresholds={"yes": 0.1}, publish=True)
+    ask(fleet, 1)
+    ticket = fleet.contributors.ticket("a", "toy", f"{METRICS},thresholds")
+    assert (ticket.thresholds, ticket.spec.key) == ((0.9, 0.1), keys.program_file("toy", "p1", keys.SPEC_FILE))
+    fleet.contributors.evaluate(ticket, pack_tally(numbers_of(9, 10)))
+    collect(fleet, 1)
+    version = publish_model(fleet.stores, PublishModelRequest(run_id=RUN)).version
+    verdict = verdict_on(
+        read_record(fleet.stores.models, keys.model_file("toy", version, keys.MANIFEST_FILE), Manifest)
+    )
+    assert (version, verdict.assessment.thresholds["yes"]) == (2, 0.1)
+    assert "90.0 % on 10 test examples of devices" in verdict.summary
+
+
 def test_a_run_without_rounds_fails_if_no_device_measures(fleet: Mixed) -> None:
     put_version(fleet.stores)
     start(fleet, rounds=0, base_version=1)

@@ -24,7 +24,7 @@ export function tabulateTrades(trades: readonly Trade[], choose: ChooseRow | nul
       { title: "False alarms", look: "number", cell: ({ false_alarms: alarms }) => plain(alarms) },
       {
         title: "Precision",
-        look: "number",
+        look: "wide", // a phone needs its room for the buttons
         cell: ({ precision }) => (precision === null ? "-" : measured(precision, true)),
       },
       {
