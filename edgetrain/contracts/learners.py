@@ -1,6 +1,6 @@
 """Learners, which compute a model from sums over the examples (docs/adr/0074): their settings, and their entry in `task.json`."""
 
-from typing import ClassVar, Final
+from typing import ClassVar, Final, Literal
 
 from pydantic import Field
 
@@ -46,6 +46,11 @@ class Trees(LearnerSettings):
         ge=1,
         le=limits.MAX_SUMS,
         description="The integers in an update. By default the table's width decides.",
+    )
+    version: Literal[1, 2] = Field(
+        default=1,
+        exclude_if=lambda version: version == 1,
+        description="With 2, which generated tasks have, trees start from a linear model and learn less noise.",
     )
 
 

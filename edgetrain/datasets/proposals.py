@@ -85,6 +85,7 @@ TREE_SETTINGS: Final = {
     "learning_rate": "shared by the trees that grow at once; a lower one needs more rounds",
     "l2": "regularisation: a higher value shrinks the leaves",
     "min_examples": "the fewest rows in a leaf; None chooses by the size of the table",
+    "version": "2 starts from a linear model; devices and sites before 0.8 need 1",
 }
 #: Devices and sites count by class only for a metric that needs it. A schedule then notices a lost class.
 CLASS_METRICS: Final = 'metrics = ("accuracy", "balanced_accuracy")  # the second gives results by class'
@@ -161,7 +162,7 @@ columns = Columns(
 def _format_trees(survey: TableSurvey) -> tuple[str, str]:
     """Return the imports and the settings of trees. They do not depend on the clients."""
     kind = "" if survey.classes else 'kind = "regression"\n'
-    fields = "".join(f"    {name}={getattr(Trees(), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items())
+    fields = "".join(f"    {name}={getattr(Trees(version=2), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items())
     imports = "from edgetrain import Trees\nfrom edgetrain.contracts import TaskOrigin"
     return imports, f"{kind}\n# Gradient-boosted trees. More rounds add more of them.\nlearner = Trees(\n{fields})"
 

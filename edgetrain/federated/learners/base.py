@@ -54,6 +54,8 @@ class Learner(ABC):
     max_rounds: int | None = None
     #: False allows faster arithmetic whose last bits depend on the processor, for models that are only measured.
     is_exact: bool = True
+    #: True promises that all rounds have the same examples, so that they need not be described again. Both sides must agree on it.
+    has_same_examples: bool = False
 
     @abstractmethod
     def __init__(self, spec: TaskSpec, settings: Mapping[str, Any]) -> None:
@@ -78,6 +80,10 @@ class Learner(ABC):
         The result has the same bits on every processor, so it uses no BLAS, LAPACK, `exp` or `log`. Other clients may take part in
         each round, and masks hide false sums, so any `total` has to give a finite model.
         """
+
+    def has_finished(self, model: Model, step: Step) -> bool:  # noqa: ARG002 (for subclasses)
+        """Return whether further rounds on the same examples would hardly change the `model` that this `step` has made."""
+        return False
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:  # noqa: ARG002 (for subclasses)
         """Return the histograms of the round's examples, without small groups, if its `total` shows them."""

@@ -13,7 +13,7 @@ from edgetrain.contracts import (
     TaskSpec,
     UpdateFormatName,
 )
-from edgetrain.contracts.learners import LEARNER_NAMES
+from edgetrain.contracts.learners import LEARNER_NAMES, Trees
 from edgetrain.contracts.metrics import OVERLAPS
 from edgetrain.contracts.tasks import AVERAGE_BOXES, ROUNDED_FEATURES
 from edgetrain.inputs.declarations import find_kind, find_settings
@@ -33,6 +33,8 @@ MASKS_2: Final = "masks_2"
 STRATEGY, CODE = "strategy_", "code_"
 #: Prefix of the feature for a learner, by its name.
 LEARNER: Final = "learner_"
+#: The learner is `Trees(version=2)`.
+TREES_2: Final = "trees_2"
 #: Prefix of the feature for a kind of input, by its name. A trainer that declares any needs it, because clients execute its file.
 INPUT: Final = "input_"
 #: The program is a task's own Python code.
@@ -65,6 +67,7 @@ FEATURES: Final = frozenset(
         MASKS_2,
         TRAINER,
         TRAINER_2,
+        TREES_2,
         DICE,
         TEXT_COLUMNS,
         THRESHOLDS,
@@ -130,6 +133,8 @@ def list_required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices |= {TRAINER, CODE + terms.trainer}
     if terms.learner is not None:
         choices.add(LEARNER + terms.learner.name)
+        if terms.learner.name == Trees.name and "version" in terms.learner.settings:
+            choices.add(TREES_2)
     if isinstance(terms, OpenRound):
         choices |= set(terms.program_features)
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))

@@ -65,8 +65,12 @@ def _learn_alone(
 ) -> tuple[Tensors, int]:
     held, done = CachingLearner(program.spec), 0
     held.learner.is_exact = False  # this model is only compared with a run's
+    held.learner.has_same_examples = True
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
         if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
             break
         model, done = held.learner.compute_next_model(model, found.sums, step), step.round
+        if held.learner.has_finished(model, step):
+            done = rounds  # the others would change nothing
+            break
     return drop_auxiliary_tensors(model), done

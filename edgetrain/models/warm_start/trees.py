@@ -1,6 +1,7 @@
 """Renumber the features, categories and scores of a forest for a task with other columns or labels."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 import numpy as np
 
@@ -8,6 +9,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.learners.trees.features import Feature, list_features
 from edgetrain.federated.learners.trees.forest import BY_NODE, Forest
+from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, LINEAR, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import Objective
 from edgetrain.inputs.tables.matching import InputMatch, NameMatch
 from edgetrain.limits import NEVER_LOGIT
@@ -24,11 +26,15 @@ def plan_trees(
         raise CannotCarry(f"it has {was}, and the task now has {now}", f"choose a version with {now}")
     if old.kind != new.kind:
         raise CannotCarry(f"it is for {old.kind}, and the task is now for {new.kind}", "choose another version")
+    had_linear, has_linear = (any(one.name.startswith(LINEAR) for one in spec.weights) for spec in (old, new))
+    if had_linear and not has_linear:
+        raise CannotCarry("it has trees of version 2, and the task now has version 1", "restore Trees(version=2)")
     before, after = list_features(old), list_features(new)
     layouts = [[(one.input, one.categories, one.mark) for one in features] for features in (before, after)]
     if inputs is None and layouts[0] != layouts[1]:
         raise CannotCarry("the inputs have changed, and have no names to match them by", "restore them")
-    if classes.is_same and layouts[0] == layouts[1] and (inputs is None or inputs.keeps_places):
+    is_same = classes.is_same and layouts[0] == layouts[1] and (inputs is None or inputs.keeps_places)
+    if is_same and had_linear == has_linear:
         return None
 
     def change(weights: Weights, fresh: Mapping[str, Array]) -> None:
@@ -40,12 +46,47 @@ def plan_trees(
             weights["deviation"] = np.ones_like(fresh["deviation"])
         if only_old:
             weights["bias"][[classes.new.index(name) for name in classes.added]] += NEVER_LOGIT
+        linear = forest.linear
         if inputs is not None:
             places = [next(iter(one.factors), -1) for one in inputs.inputs]
             weights["subsets"] = fresh["subsets"]
             _skip_splits(weights, _move_splits(weights, forest, before, after, places))
+            linear = linear and _move_terms(linear, before, after, places)
+        if linear is not None:
+            weight = move_outputs(linear.weight, np.zeros_like(fresh["bias"]), classes, new)
+            weights.update(replace(linear, weight=weight).to_tensors())
 
     return change
+
+
+def _move_terms(
+    part: LinearPart, before: Sequence[Feature], after: Sequence[Feature], places: Sequence[int]
+) -> LinearPart:
+    """Point the terms to the new features, and drop those of removed ones. A removed number then counts as its mean."""
+    owners = _find_owners(after)
+    feature, code = np.zeros_like(part.feature), part.code.copy()
+    is_kept = part.code == CONSTANT
+    for at in np.flatnonzero(~is_kept):
+        old = before[part.feature[at]]
+        own = places[old.input : old.input + (old.categories or 1)]
+        if max(own) < 0:
+            continue
+        feature[at] = owners[max(own)]
+        new = after[feature[at]]
+        if code[at] == NUMBER:
+            is_kept[at] = True
+        elif code[at] == GAP or code[at] > old.categories:
+            is_kept[at] = new.mark >= 0
+            code[at] = new.categories + 1 if new.categories else GAP
+        else:
+            is_kept[at] = own[code[at] - 1] >= 0
+            code[at] = own[code[at] - 1] - new.input + 1
+    return replace(part, feature=feature, code=code).select(is_kept)
+
+
+def _find_owners(features: Sequence[Feature]) -> dict[int, int]:
+    """Return the number of each input's feature, except for the marks of gaps."""
+    return {one.input + at: number for number, one in enumerate(features) for at in range(one.categories or 1)}
 
 
 def _move_splits(
@@ -55,7 +96,7 @@ def _move_splits(
 
     A new category goes where unknown words go. For a split of a removed feature, return the child that its mean or such a word reaches.
     """
-    owners = {one.input + at: number for number, one in enumerate(after) for at in range(one.categories or 1)}
+    owners = _find_owners(after)
     subsets, children = [weights["subsets"][0]], dict[int, int]()
     for node in np.flatnonzero(forest.left != np.arange(len(forest.left))).tolist():
         old, turns = before[forest.feature[node]], forest.subsets[forest.subset[node]]

@@ -45,7 +45,7 @@ RUNS, ROUNDS = 8, 20
 MEASURED_EXAMPLES: Final = 64
 MEASURED_NUMBERS: Final = 2**24
 #: The most inputs and rounds with which a learner is measured.
-SUMMED_NUMBERS, SUMMED_ROUNDS = 2**18, 8
+SUMMED_NUMBERS, SUMMED_ROUNDS = 2**18, 10
 #: Number of steps on all of them, if examples are protected.
 MEASURED_STEPS: Final = 4
 #: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.

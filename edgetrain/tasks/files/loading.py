@@ -134,7 +134,7 @@ def _task_in(module: ModuleType, path: Path) -> Task:
     if short is None:
         raise TaskInvalid(
             f"{path} does not define a task: expected one class of edgetrain.Task, or a function `model` that "
-            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees()`"
+            "returns a Keras model, or a trainer (docs/own_trainer.md), or `learner = Trees(version=2)`"
         )
     return _checked(short, str(path))
 

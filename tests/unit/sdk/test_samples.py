@@ -47,7 +47,11 @@ def test_a_table_gives_trees_and_says_what_they_take():
     heat, hall, volts = task["columns"].columns
     assert (heat.mean, heat.deviation, heat.gaps) == (2, pytest.approx(ROWS.heat.std(ddof=0), 1e-3), True)
     assert (hall.values, volts.deviation) == (["east", "west"], 23)
-    assert (task["labels"], task["learner"], task["task_origin"].kind) == (("ok", "worn"), edgetrain.Trees(), "clients")
+    assert (task["labels"], task["learner"], task["task_origin"].kind) == (
+        ("ok", "worn"),
+        edgetrain.Trees(version=2),
+        "clients",
+    )
     for part in (
         "2 classes (ok, worn)",
         "deviation of 2 columns (heat, volts)",

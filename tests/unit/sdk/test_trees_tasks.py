@@ -8,12 +8,14 @@ import pytest
 
 import edgetrain
 from edgetrain.common.reporter import Notes
+from edgetrain.contracts import ClientSettings, RoundTerms
 from edgetrain.datasets.tables.frames import convert_to_table
 from edgetrain.errors import TaskInvalid, UsageError
 from edgetrain.federated.auxiliary_tensors import drop_auxiliary_tensors
 from edgetrain.federated.learners.base import Batch, Step
 from edgetrain.federated.learners.registry import create_learner
 from edgetrain.federated.learners.trees.learner import TreesLearner
+from edgetrain.federated.protocol.features import find_reason_to_decline, list_required_features
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.inputs.tables.survey import Spread
 from edgetrain.models.runtime.frozen import answers_of
@@ -43,10 +45,11 @@ def draw_rows(count=400):
     return rows, 2 * rows.heat.fillna(2) + rows.age + 2 * rows.line.fillna("b").isin(["b", "c"])
 
 
-def build_spec(columns=(LINE, HEAT, AGE), labels="pq", more=""):
+def build_spec(columns=(LINE, HEAT, AGE), labels="pq", more="", version=1):
     Path("wear.py").write_text(
         "from edgetrain import Trees\nfrom edgetrain.tables import *\n"
-        f"columns = Columns({', '.join(columns)})\nlabels = {tuple(labels)}\nlearner = Trees(depth=4, min_gain=0)\n{more}"
+        f"columns = Columns({', '.join(columns)})\nlabels = {tuple(labels)}\n"
+        f"learner = Trees(depth=4, min_gain=0, version={version})\n{more}"
     )
     return build_program(get_task("wear.py")).spec
 
@@ -64,10 +67,11 @@ def train(spec, model=None, rounds=6):
     return drop_auxiliary_tensors(model)
 
 
+@pytest.mark.parametrize("version", [1, 2])
 @pytest.mark.parametrize(("labels", "more"), [("pq", ""), ("pqr", ""), ("p", 'kind = "regression"')])
-def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_words(labels, more):
-    spec = build_spec(labels=labels, more=more)
-    learner, model = create_learner(spec), train(spec)
+def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_words(labels, more, version):
+    spec = build_spec(labels=labels, more=more, version=version)
+    learner, model = create_learner(spec), train(spec, rounds=10)
     assert {*model["feature"]} == {0, 1, 2}
     assert model["missing_right"].any()
     model["threshold"][np.argmax(model["feature"] == 1)] = -1e-45
@@ -79,6 +83,7 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
     x[-50:, :4] = rng.normal(size=(50, 4)).round()
     for one in (model, learner.make_initial_model()):
         np.testing.assert_allclose(answers_of(learner.export(one), x), learner.infer(one, x), atol=1e-5)
+        np.testing.assert_array_equal(answers_of(learner.export(one), x), learner.imitate_export(one)(x))
 
 
 @pytest.mark.parametrize(
@@ -90,8 +95,9 @@ def test_the_model_file_answers_as_the_learner_on_thresholds_gaps_and_unknown_wo
         ([LINE.replace("abcd", "acd"), HEAT, AGE], "pq", {"line": lambda rows: rows.line.replace("b", "unknown")}),
     ],
 )
-def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels, seen_as):
-    old, new, rows = build_spec(), build_spec(columns, labels), draw_rows()[0]
+@pytest.mark.parametrize("versions", [(1, 1), (1, 2), (2, 2)])
+def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels, seen_as, versions):
+    old, new, rows = build_spec(version=versions[0]), build_spec(columns, labels, version=versions[1]), draw_rows()[0]
     rows.loc[::5, "age"] = np.nan
     model, learner = train(old), create_learner(new)
     carried = plan_carry(old, new).apply(model, learner.make_initial_model())
@@ -102,6 +108,24 @@ def test_a_carried_forest_answers_as_before_and_gets_more_trees(columns, labels,
     grown = train(new, carried, 3)
     assert len(grown["roots"]) > len(model["roots"])
     assert {*learner.infer(grown, encode(new, rows)).argmax(1)} == {*range(len(labels))}
+
+
+def test_version_2_starts_from_version_1_but_not_the_other_way_round():
+    old, new = build_spec(), build_spec(version=2)
+    model, learner, x = train(old), create_learner(new), encode(new, draw_rows()[0])
+    carried = plan_carry(old, new).apply(model, learner.make_initial_model())
+    assert [*carried] == [one.name for one in new.weights]
+    np.testing.assert_array_equal(learner.infer(carried, x), create_learner(old).infer(model, x))
+    with pytest.raises(CannotCarry, match="version 2, and the task now has version 1"):
+        plan_carry(new, old)
+
+
+def test_only_version_2_is_named_in_the_program_and_required_of_clients():
+    for version in (1, 2):
+        learner = build_spec(version=version).learner
+        terms = RoundTerms.model_construct(settings=ClientSettings(), learner=learner)
+        assert ("version" in learner.settings, "trees_2" in list_required_features(terms)) == (version == 2,) * 2
+        assert find_reason_to_decline(list_required_features(terms)) is None
 
 
 def test_trees_start_only_from_trees():

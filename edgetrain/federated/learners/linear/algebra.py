@@ -20,6 +20,20 @@ def multiply(left: Float64, right: Float64) -> Float64:
     return total
 
 
+def invert(matrix: Float64) -> Float64 | None:
+    """Return the inverse of a symmetric matrix, by Gauss-Jordan elimination; None if it is not clearly positive definite."""
+    swept, least = matrix.copy(), NOISE * np.abs(matrix).max()
+    for at in range(len(swept)):
+        row = swept[at].copy()
+        if not row[at] > least or np.abs(row).max() > least / NOISE**2:
+            return None
+        scaled = row / row[at]
+        swept -= scaled[:, None] * row
+        swept[at] = swept[:, at] = scaled
+        swept[at, at] = -1 / row[at]
+    return -swept
+
+
 class RidgeSystem:
     """The equations (matrix + penalty · I) x = right, for a positive semi-definite matrix.
 

@@ -9,6 +9,7 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.model_writer import ModelWriter, Operator, Tensor
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
+from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
 from edgetrain.federated.learners.trees.objective import Objective
 
 
@@ -19,6 +20,9 @@ class _Graph(ModelWriter):
 
     def add(self, first: Tensor, second: Tensor) -> Tensor:
         return self.apply(Operator.ADD, [first, second], first.shape, schema.AddOptionsT(), first.dtype)
+
+    def multiply(self, first: Tensor, second: Tensor) -> Tensor:
+        return self.apply(Operator.MUL, [first, second], first.shape, schema.MulOptionsT())
 
     def is_set(self, values: Tensor) -> Tensor:
         zeros = self.stored(np.zeros(values.shape, values.dtype))
@@ -44,9 +48,39 @@ def export_forest(forest: Forest, features: Sequence[Feature], inputs: int, obje
         nodes = graph.add(graph.gather(left, nodes), graph.select(is_above, right, turn))
     first_class = (0, 0), (int(objective.is_binary), 0)
     leaves, bias = (graph.stored(np.pad(one, first_class)) for one in (forest.value, forest.bias[None]))
-    reached = graph.gather(leaves, nodes), graph.integers([0])
-    total = graph.apply(Operator.SUM, reached, bias.shape, schema.ReducerOptionsT(keepDims=True))
+    addends = graph.gather(leaves, nodes)
+    if forest.linear is not None:
+        weights = graph.stored(np.pad(forest.linear.weight, first_class))
+        weighted = graph.multiply(weights, _compute_terms(graph, forest.linear, features))
+        shape = addends.shape[0] + weighted.shape[0], addends.shape[1]
+        addends = graph.apply(Operator.CONCATENATION, [addends, weighted], shape, schema.ConcatenationOptionsT())
+    total = graph.apply(Operator.SUM, [addends, graph.integers([0])], bias.shape, schema.ReducerOptionsT(keepDims=True))
     return graph.model({"numbers" if objective.has_numbers else "logits": graph.add(total, bias)})
+
+
+def _compute_terms(graph: _Graph, part: LinearPart, features: Sequence[Feature]) -> Tensor:
+    """Return [terms, 1], like `LinearPart.compute_terms`."""
+    used, feature = np.unique(part.feature, return_inverse=True)
+    places = graph.integers(feature[:, None])
+    values, cases = (graph.gather(one, places) for one in _read_features(graph, [features[at] for at in used]))
+    low, negative_centre, high, factors = (
+        graph.stored(one[:, None]) for one in (part.low, -part.centre, part.high, part.compute_factors())
+    )
+    limited = graph.apply(Operator.MAXIMUM, [values, low], values.shape)
+    limited = graph.apply(Operator.MINIMUM, [limited, high], values.shape)
+    shares = graph.multiply(graph.add(limited, negative_centre), factors)
+
+    # A term is 0 unless its feature has a certain case. No feature has the constant term's.
+    categories = np.array([one.categories for one in features])[part.feature]
+    is_gap = (part.code == GAP) | (part.code > categories)
+    wanted = np.select(
+        [part.code == CONSTANT, part.code == NUMBER, is_gap], [-1, 0, categories + 1], categories + 1 - part.code
+    )
+    is_other = graph.apply(Operator.NOT_EQUAL, [cases, graph.integers(wanted[:, None])], cases.shape, dtype="bool")
+    is_number = graph.stored(part.code[:, None] == NUMBER)
+    ones = graph.stored(np.ones(values.shape, np.float32))
+    otherwise = graph.stored((part.code[:, None] == CONSTANT).astype(np.float32))
+    return graph.select(is_other, otherwise, graph.select(is_number, shares, ones))
 
 
 def _read_features(graph: _Graph, features: Sequence[Feature]) -> tuple[Tensor, Tensor]:

@@ -10,7 +10,9 @@ import numpy as np
 from edgetrain.common.array_types import Array, Float32
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.learners.base import Model
+from edgetrain.federated.learners.trees import linear_part
 from edgetrain.federated.learners.trees.features import Feature
+from edgetrain.federated.learners.trees.linear_part import LinearPart
 
 #: The threshold that no value exceeds.
 MAX_FLOAT: Final = float(np.finfo(np.float32).max)
@@ -38,6 +40,7 @@ class Forest:
     An example goes from a node to `left`, or to `left + 1` if its `feature` is above the `threshold`, is missing and `missing_right` is
     set, or has a code that is set in the row `subset` of `subsets`. Row 0 is for nodes without a subset. A leaf leads to itself.
     `gain` is a split's reduction of the loss, with labels in units of `deviation`: the largest that residuals have had, at first 0.
+    With `Trees(version=2)`, the scores of a `linear` part are added to those of the trees.
     """
 
     bias: Float32
@@ -51,6 +54,7 @@ class Forest:
     subsets: Array
     value: Float32
     gain: Float32
+    linear: LinearPart | None = None
 
     @classmethod
     def make_empty(cls, features: Sequence[Feature], outputs: int) -> Self:
@@ -83,11 +87,12 @@ class Forest:
         require_valid(
             subset=bool(np.array([one.categories for one in features])[forest.feature[forest.subset > 0]].all())
         )
-        return forest
+        return replace(forest, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
 
     def to_tensors(self) -> dict[str, Array]:
         """Return the tensors by name."""
-        return {name: getattr(self, name) for name in LAYOUT}
+        tensors = {name: getattr(self, name) for name in LAYOUT}
+        return tensors if self.linear is None else tensors | self.linear.to_tensors()
 
     def measure_depth(self) -> int:
         """Return the most splits between a root and a leaf."""
@@ -105,6 +110,8 @@ class Forest:
         end = self.roots[count] if count < len(self.roots) else len(self.left)
         parts = [self.bias, self.roots[:count], self.subsets[: self.subset[:end].max(initial=0) + 1]]
         parts += [getattr(self, name)[:end] for name in BY_NODE]
+        if self.linear is not None:
+            parts += self.linear.to_tensors().values()
         return hashlib.sha256(b"".join(part.tobytes() for part in parts)).digest()
 
     def count_nodes(self) -> Array:
@@ -138,7 +145,8 @@ class Forest:
         old = len(self.left)
         owners = np.concatenate([self.find_trees(np.arange(old)), trees])
         order = np.argsort(owners, kind="stable")
-        places, tensors = np.argsort(order).astype(np.int32), self.to_tensors()
+        places = np.argsort(order).astype(np.int32)
+        tensors = {name: getattr(self, name) for name in BY_NODE}
         for name in BY_NODE:
             added = np.zeros((len(trees), *tensors[name].shape[1:]), tensors[name].dtype)
             tensors[name] = np.concatenate([tensors[name], added])[order]
@@ -146,6 +154,23 @@ class Forest:
         tensors["left"] = np.concatenate([places[self.left], places[old:]])[order]
         tensors["roots"] = np.flatnonzero(np.diff(owners[order], prepend=-1)).astype(np.int32)
         return replace(self, **tensors), places
+
+
+def read_linear_part(model: Model, prefix: str, features: int, outputs: int) -> LinearPart | None:
+    """Return the linear part whose tensors have this prefix, if the model has any of them.
+
+    Raises:
+        DataInvalid: it does not fit these numbers of features and scores.
+    """
+    if not any(prefix + name in model for name in linear_part.LAYOUT):
+        return None
+    part = LinearPart(**read_tensors(model, linear_part.LAYOUT, {"K": outputs}, prefix))
+    require_valid(
+        linear_feature=is_within(part.feature, features),
+        linear_code=len(part.code) > 0 and part.code[0] == linear_part.CONSTANT,
+        linear_high=part.has_valid_ranges(),
+    )
+    return part
 
 
 def read_tensors(

@@ -10,6 +10,7 @@ from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.contracts.learners import Trees
 from edgetrain.federated.learners.base import Step
 from edgetrain.federated.learners.trees.arithmetic import draw_uniform, sum_in_order, to_float32
+from edgetrain.federated.learners.trees.evidence import MEMORY, compute_doubt, measure_excess, measure_noise
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
 from edgetrain.federated.learners.trees.objective import UNIT
@@ -30,6 +31,14 @@ MIN_EXAMPLES, MIN_LEAVES = 15, 20
 RANDOMNESS: Final = 0.5
 #: What remains of a leaf's potential after its histograms have shown no split.
 AFTER_FAILURE: Final = 0.25
+#: Version 2 smooths categories more. Each costs what the best subset gains by chance, 2/π, however much the trees have explained.
+CATEGORY_SMOOTHING_2: Final = 30.0
+CATEGORY_COST_2: Final = 0.65
+#: What full doubt adds to `min_gain`: a little more than the best of a leaf's thresholds gains by chance.
+DOUBT_COST: Final = 10.0
+#: Until this round, and while the doubt is low, roots split without a gain. Two columns may matter only together.
+EXPLORING_ROUNDS: Final = 12
+LOW_DOUBT: Final = 0.5
 
 
 @dataclass(frozen=True)
@@ -68,17 +77,22 @@ class Growth(NamedTuple):
     forest: Forest
     potential: Float64
     overall: Float64
+    evidence: float | None = None
 
 
 @dataclass(frozen=True)
 class Grower:
-    """The server's step in one round. `unexplained` is the share of the labels' variance that earlier rounds have left."""
+    """The server's step in one round. `unexplained` is the share of the labels' variance that earlier rounds have left.
+
+    `evidence` is that of the earlier rounds (evidence.py), or None for trees of version 1.
+    """
 
     settings: Trees
     features: Sequence[Feature]
     has_numbers: bool
     unexplained: float
     step: Step
+    evidence: float | None = None
 
     def grow(self, forest: Forest, plan: Plan, total: Int64, scale: Float32) -> Growth:
         """Return the forest after a round whose gradients were divided by `scale`."""
@@ -94,8 +108,8 @@ class Grower:
         min_examples = self.settings.min_examples or min(
             MIN_EXAMPLES, max(overall[0] // MIN_LEAVES, self.step.min_group)
         )
-        splits = self._find_splits(
-            plan, by_bin, newton, noise * self.unexplained, min_examples, forest.subsets.shape[1]
+        splits, evidence = self._find_splits(
+            plan, by_leaf, by_bin, newton, noise, min_examples, forest.subsets.shape[1]
         )
 
         # All growing trees see the same gradients, so they share one step. Deeper ones get more of it.
@@ -122,7 +136,7 @@ class Grower:
 
         potential = np.zeros(grown.value.shape)
         potential[leaves], potential[children] = _estimate_potential(plan, by_leaf, parent, sides, 2 * min_examples)
-        return Growth(grown, potential, overall[3::3])
+        return Growth(grown, potential, overall[3::3], evidence)
 
     def _choose_rate(self, examples: float) -> float:
         """Return the round's learning rate. It starts high, so that a few rounds give a usable model."""
@@ -134,9 +148,9 @@ class Grower:
         )
 
     def _find_splits(
-        self, plan: Plan, by_bin: Int64, newton: Newton, noise: float, min_examples: float, codes: int
-    ) -> Splits:
-        """Return the best split of each leaf that has one whose gain stands out from the `noise`."""
+        self, plan: Plan, by_leaf: Int64, by_bin: Int64, newton: Newton, noise: float, min_examples: float, codes: int
+    ) -> tuple[Splits, float | None]:
+        """Return the best split of each leaf that has one whose gain stands out from the `noise`, and the new evidence."""
         histogram, within = enumerate_repeats(plan.bins)
         leaf, feature = enumerate_repeats(plan.histograms)[0][histogram], plan.feature[histogram]
         first = np.arange(len(within)) - within
@@ -144,45 +158,78 @@ class Grower:
         is_category = np.array([one.categories > 0 for one in self.features])[feature]
         has_gaps = np.array([one.mark >= 0 for one in self.features])[feature] & ~is_category
 
-        def accumulate(bins: Array) -> Array:
-            running = bins.cumsum(0)
-            return np.asarray(running - (running - bins)[first])
-
-        # Categories are ordered by their mean gradient of the leaf's first score, drawn towards that of the leaf.
-        whole = accumulate(by_bin)[last]
-        prior = CATEGORY_SMOOTHING * whole[:, 1:3] / np.maximum(whole[:, :1], 1)
-        means = (by_bin[:, 1] + prior[:, 0]) / np.maximum(by_bin[:, 2] + prior[:, 1], 1)
-        order = np.lexsort((np.where(is_category, means, 0), histogram))
+        begins = plan.bins.cumsum() - plan.bins
+        totals = np.add.reduceat(by_bin, begins) if len(begins) else by_bin
+        whole = totals.take(histogram, 0)
+        order = self._order_bins(by_bin, whole, histogram, np.flatnonzero(is_category))
+        left = by_bin.take(order, 0).cumsum(0) - (totals.cumsum(0) - totals).take(histogram, 0)
         # Missing numbers are in the last bin, and so on the right. They are also tried on the left.
-        missing = by_bin[last] * has_gaps[:, None]
-        turned = np.flatnonzero((missing[:, 0] > 0) & (plan.edges < MAX_FLOAT))
-        place, left = np.append(np.arange(len(within)), turned), accumulate(by_bin[order])
-        left = np.concatenate([left, left[turned] + missing[turned]])
-        right = whole[place] - left
-        gain = (
-            newton.compute_gains(left)
-            + newton.compute_gains(right)
-            - newton.compute_gains(whole[within == 0])[histogram[place]]
-        )
-        freedom = is_category * np.maximum(accumulate(by_bin[:, 0] > 0)[last] - 2, 0)
-        merit = gain - noise * (self.settings.min_gain + CATEGORY_COST * freedom[place])
+        has_missing = has_gaps & (by_bin[:, 0].take(last) > 0)
+        turned = np.flatnonzero(has_missing & (plan.edges < MAX_FLOAT))
+        place = np.append(np.arange(len(within)), turned)
+        left = np.concatenate([left, left[turned] + by_bin[last[turned]]])
+        right = whole.take(place, 0) - left
+        gain = newton.compute_gains(left) + newton.compute_gains(right) - newton.compute_gains(totals)[histogram[place]]
+        filled = np.bincount(histogram[by_bin[:, 0] > 0], minlength=len(begins))
+        freedom = is_category * np.maximum(filled[histogram] - 2, 0)
+        if self.evidence is None:
+            evidence = None
+            merit = gain - noise * self.unexplained * (self.settings.min_gain + CATEGORY_COST * freedom[place])
+        else:
+            # The order of categories was chosen by the gradients, so only single ones are a fair test.
+            side = np.where(is_category[:, None], by_bin, left[: len(within)])
+            fair = np.flatnonzero(np.minimum(side[:, 0], whole[:, 0] - side[:, 0]) >= min_examples)
+            squares = np.take_along_axis(by_leaf[:, 3::3], plan.scores, 1).take(leaf[fair], 0)
+            excess = measure_excess(side.take(fair, 0), whole.take(fair, 0), squares, histogram[fair])
+            evidence = MEMORY * self.evidence + excess
+            merit = self._compute_merits(by_leaf, noise, compute_doubt(evidence), leaf[place], gain, freedom[place])
         allowed = np.flatnonzero((merit > 0) & (np.minimum(left[:, 0], right[:, 0]) >= min_examples))
         merit *= 1 - RANDOMNESS * draw_uniform(self.step, "splits", len(plan.bins))[histogram[place]]
-        ranked = allowed[np.lexsort((-merit[allowed], leaf[place[allowed]]))]
-        best = ranked[np.diff(leaf[place[ranked]], prepend=-1) > 0]
+        best = allowed[_find_largest(merit[allowed], leaf[place[allowed]], len(by_leaf))]
 
         at, right_is_larger = place[best], right[best, 0] > left[best, 0]
         bins = np.minimum(first[at, None] + np.arange(codes), last[at, None])
         goes_right = np.where(by_bin[bins, 0] > 0, np.argsort(order)[bins] > at[:, None], right_is_larger[:, None])
-        return Splits(
+        splits = Splits(
             leaf[at],
             feature[at],
             plan.edges[at],
-            np.where(missing[at, 0] > 0, best < len(within), right_is_larger) & ~is_category[at],
+            np.where(has_missing[at], best < len(within), right_is_larger) & ~is_category[at],
             goes_right & is_category[at, None],
-            gain[best],
+            np.maximum(gain[best], 0),
             np.stack([left[best], right[best]], axis=1),
         )
+        return splits, evidence
+
+    def _order_bins(self, by_bin: Int64, whole: Int64, histogram: Array, categories: Array) -> Array:
+        """Return the bins' order. Those of `categories` go by their mean gradient of the first score, drawn towards that of the leaf."""
+        own, whole = by_bin[categories], whole[categories]
+        smoothing = CATEGORY_SMOOTHING if self.evidence is None else CATEGORY_SMOOTHING_2
+        prior = smoothing * whole[:, 1:3] / np.maximum(whole[:, :1], 1)
+        means = (own[:, 1] + prior[:, 0]) / np.maximum(own[:, 2] + prior[:, 1], 1)
+        order = np.arange(len(by_bin))
+        order[categories] = categories[np.lexsort((means, histogram[categories]))]
+        return order
+
+    def _compute_merits(
+        self, by_leaf: Int64, noise: float, doubt: float, leaf: Array, gain: Float64, freedom: Array
+    ) -> Float64:
+        """Return by how much version 2 prefers each split to none, given its `leaf`, its `gain`, and its categories beyond two."""
+        chance = np.maximum(measure_noise(by_leaf), noise)[leaf] * (DOUBT_COST * doubt + CATEGORY_COST_2 * freedom)
+        merit = gain - noise * self.unexplained * self.settings.min_gain - chance
+        if doubt > LOW_DOUBT and self.step.round >= EXPLORING_ROUNDS:
+            return np.asarray(merit)
+        is_root = by_leaf[:, 0] >= by_leaf[:, 0].max()
+        # These merits are tiny but positive, and keep their order.
+        return np.where(is_root[leaf] & (merit <= 0), 1e-3 * noise / (1 + np.abs(merit) / noise), merit)
+
+
+def _find_largest(merit: Float64, leaf: Array, leaves: int) -> Array:
+    """Return the first position of the largest merit in each leaf that has any, in the order of the leaves. No merit is negative."""
+    largest = np.zeros(leaves)
+    np.maximum.at(largest, leaf, merit)
+    found = np.flatnonzero(merit == largest[leaf])
+    return np.asarray(found[np.unique(leaf[found], return_index=True)[1]])
 
 
 def _estimate_potential(

@@ -17,11 +17,14 @@ from edgetrain.federated.fleet.histograms import trim_counts
 from edgetrain.federated.learners.base import WORK, Batch, BatchSums, Model, StandaloneLearner, Step
 from edgetrain.federated.learners.trees import quantiles
 from edgetrain.federated.learners.trees.arithmetic import to_float32
+from edgetrain.federated.learners.trees.evidence import FIRST_EVIDENCE
 from edgetrain.federated.learners.trees.features import encode_features, list_features
-from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest, read_tensors, require_valid
-from edgetrain.federated.learners.trees.growing import Grower, Growth
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest, read_linear_part, read_tensors, require_valid
+from edgetrain.federated.learners.trees.growing import EXPLORING_ROUNDS, Grower, Growth
 from edgetrain.federated.learners.trees.histograms import convert_cells
 from edgetrain.federated.learners.trees.kernels import Kernels
+from edgetrain.federated.learners.trees.linear_part import LINEAR, LinearPart
+from edgetrain.federated.learners.trees.linear_start import LINEAR_ROUNDS, Counted, LinearStart
 from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective, Scales
 from edgetrain.federated.learners.trees.plan import MAX_BINS, Plan, count_channels, count_terms
 from edgetrain.federated.learners.trees.planning import Planner, count_leaves
@@ -45,7 +48,10 @@ LAYOUT: Final = {
 
 
 class TreesLearner(StandaloneLearner):
-    """A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished ones."""
+    """A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished ones.
+
+    In version 2, a new model's `LINEAR_ROUNDS` learn its linear part instead.
+    """
 
     max_term, rounds = MAX_TERM, 60
     #: A host that has the engine in C replaces this.
@@ -59,10 +65,16 @@ class TreesLearner(StandaloneLearner):
             )
         self.settings, self.features, self.objective = Trees(**settings), list_features(spec), Objective(spec)
         self._inputs = spec.x.size
+        self._last_read: tuple[Model, Forest | None] = {}, None
         self._is_category = np.array([one.categories > 0 for one in self.features])
         self._counted = [at for at, one in enumerate(self.features) if not (one.categories or one.is_word)]
         columns = spec.preprocessing.get(TABLE_COLUMNS, {}).get("columns", ())
         self._number_columns = {one["name"] for one in columns if one["kind"] == "number"}
+        # Several classes or labels would each need their own products, because their Hessians differ.
+        has_one_hessian = self.objective.has_numbers or self.objective.outputs == 1
+        self._start = None
+        if self.settings.version > 1 and has_one_hessian:
+            self._start = LinearStart(self.features, self.objective)
         self.sums, self._cells = self._choose_sizes(spec.task)
 
     def _choose_sizes(self, task: str) -> tuple[int, int]:
@@ -73,6 +85,8 @@ class TreesLearner(StandaloneLearner):
         fixed = objective.label_sums + max(leaves * count_terms(objective.outputs), objective.first_sums)
         least = fixed + counted * quantiles.MIN_CELLS + self.settings.depth * max(bins) * channels
         ample = fixed + counted * quantiles.MAX_CELLS + int(split * sum(bins) * channels * self.settings.column_share)
+        if self._start is not None:
+            ample = max(ample, fixed + counted * quantiles.MAX_CELLS + 2 * self._start.count_wanted_sums())
         sums = self.settings.sums or min(max(min(ample, USUAL_SUMS), 2 * least), MAX_DEFAULT_SUMS)
         if sums < least:
             raise TaskInvalid(
@@ -87,16 +101,25 @@ class TreesLearner(StandaloneLearner):
 
     def make_initial_model(self) -> dict[str, Array]:
         """See `StandaloneLearner`."""
-        return Forest.make_empty(self.features, self.objective.outputs).to_tensors()
+        forest = Forest.make_empty(self.features, self.objective.outputs)
+        if self.settings.version > 1:
+            forest = replace(forest, linear=LinearPart.make_empty(self.objective.outputs))
+        return forest.to_tensors()
 
     def read_forest(self, model: Model) -> Forest:
-        """Return a model's forest; see `Forest.read`."""
-        return Forest.read(model, self.features, self.objective.outputs)
+        """Return a model's forest; see `Forest.read`. All clients of a round have the same model, so the last one is checked once."""
+        last, forest = self._last_read
+        if forest is None or last.keys() != model.keys() or any(last[name] is not model[name] for name in last):
+            forest = Forest.read(model, self.features, self.objective.outputs)
+            self._last_read = dict(model), forest
+        return forest
 
     def sum_gains(self, model: Model) -> dict[str, float]:
         """Return each column's share of the gain of all splits; all are 0 without a split."""
         forest, shares = self.read_forest(model), defaultdict[str, float](float)
         gains = np.bincount(forest.feature, forest.gain, len(self.features))
+        if forest.linear is not None:
+            gains += np.bincount(forest.linear.feature, forest.linear.gain, len(self.features))
         for feature, share in zip(self.features, gains / (gains.sum() or 1), strict=True):
             shares[feature.column] += float(share)
         return dict(shares)
@@ -124,6 +147,8 @@ class TreesLearner(StandaloneLearner):
             scores = np.zeros((len(x), len(forest.bias)), np.float32)
             for leaves in kernels.walk(forest.roots, values, np.zeros(scores.shape)):
                 scores += forest.value.take(leaves, 0)
+            if forest.linear is not None:
+                forest.linear.add_scores(values, scores)
             scores += forest.bias
             return np.hstack([np.zeros_like(scores), scores]) if self.objective.is_binary else scores
 
@@ -133,7 +158,8 @@ class TreesLearner(StandaloneLearner):
         """See `Learner`. Examples with the weight 0 count nowhere."""
         forest, objective, sums = self.read_forest(model), self.objective, np.zeros(self.sums, np.int64)
         labels, counts, rest = self._divide_sums(sums, step.round)
-        plan = None if step.round == 1 else Plan.read(model, forest, len(self.features), len(rest))
+        wanted = self._read_terms(model, step, rest)
+        plan = None if step.round == 1 or wanted else Plan.read(model, forest, len(self.features), len(rest))
         finished = len(forest.roots) - (0 if plan is None else len(plan.rounds_left))
         kernels, values = self.kernels(forest, self._is_category), encode_features(self.features, batch.x)
         cache = batch.cache if len(values) >= MIN_CACHED_EXAMPLES else None
@@ -154,41 +180,88 @@ class TreesLearner(StandaloneLearner):
             reached = walker.walk(range(finished, len(forest.roots)), rows, current)
             terms, part = objective.compute_terms(scales, current, y[rows], scaled)
             loss += part
-            if plan is None:
+            if step.round == 1:
                 rest[: objective.first_sums] += objective.sum_first_moments(current, y[rows], weights[rows])
-            else:
+            if plan is None and (start := self._start) is not None:
+                start.add_counts(values[rows], rest)
+                if wanted is not None:
+                    targets, hessian = start.compute_targets(
+                        forest, values[rows], current, y[rows], scales.residual_scale
+                    )
+                    start.add_products(wanted, values[rows], targets, hessian * scaled, rest)
+            if plan is not None:
                 kernels.add_terms(plan, reached, values[rows], terms, rest)
         walker.save()
         return BatchSums(sums, loss / len(y) if len(y) else None)
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:
         """See `Learner`."""
-        forest, objective = self.read_forest(model), self.objective
+        forest = self.read_forest(model)
         labels, counts, rest = self._divide_sums(total, step.round)
         scales, grid, candidates = self._read_work(model, step)
+        tensors = {name: one for name, one in model.items() if name.startswith(WORK) and step.round > 1}
+        wanted = self._read_terms(model, step, rest)
+        is_new = step.round == 1 and not forest.deviation.any()
+        if step.round == 1:
+            forest, scales = self.objective.start(forest, labels, rest)
+        if self._start is not None and (is_new or wanted is not None):
+            counted = self._count_groups(labels, grid, counts, step)
+            if wanted is not None and counted.examples >= step.min_group:
+                forest = replace(forest, linear=self._start.solve(forest, wanted, rest, counted, scales.residual_scale))
+            tensors |= self._start.choose_terms(rest, counted).to_tensors(WORK + LINEAR)
         grid, candidates = grid.copy(), candidates.copy()
         for row, at in enumerate(self._counted[: len(counts)]):
             grid[row], candidates[at] = quantiles.refine(grid[row], candidates[at], counts[row], step)
-        if step.round == 1:
-            forest, scales = objective.start(forest, labels, rest)
-            growth = Growth(forest, np.zeros(forest.value.shape), np.ones(objective.outputs))
-        else:
-            plan = Plan.read(model, forest, len(self.features), len(rest))
-            terms = plan.divide_sums(rest, objective.outputs)[0].sum(0).astype(np.float64)
-            used, scales = scales, objective.adjust(scales, labels, terms, step.round)
-            forest = replace(forest, deviation=np.maximum(forest.deviation, scales.residual_scale))
-            unexplained = objective.measure_unexplained(forest, scales, terms)
-            grower = Grower(self.settings, self.features, objective.has_numbers, unexplained, step)
-            growth = grower.grow(forest, plan, rest, used.residual_scale)
-        planner = Planner(self.settings, self.features, candidates, step._replace(round=step.round + 1))
-        room = len(self._divide_sums(total, step.round + 1)[2])
-        forest, plan = planner.plan(growth, room, self.settings.depth if step.round == 1 else 1)
+
+        growth, new_trees = None, 1
+        if step.round > 1 and wanted is None:
+            growth, scales = self._grow(model, forest, scales, total, step)
+        elif WORK + "leaves" not in tensors and not (
+            WORK + LINEAR + "code" in tensors and step.round + 1 in LINEAR_ROUNDS
+        ):
+            evidence = FIRST_EVIDENCE if self.settings.version > 1 else None
+            growth = Growth(forest, np.zeros(forest.value.shape), np.ones(self.objective.outputs), evidence)
+            new_trees = self.settings.depth
+        if growth is not None:  # otherwise the trees have not begun, or their plan waits for the next round
+            planner = Planner(self.settings, self.features, candidates, step._replace(round=step.round + 1))
+            forest, plan = planner.plan(growth, len(self._divide_sums(total, step.round + 1)[2]), new_trees)
+            tensors |= plan.to_tensors()
+            if growth.evidence is not None:
+                tensors[WORK + "evidence"] = np.array([growth.evidence], np.float32)
         work = {**scales._asdict(), "grid": grid, "candidates": candidates}
-        return forest.to_tensors() | plan.to_tensors() | {WORK + name: one for name, one in work.items()}
+        return forest.to_tensors() | tensors | {WORK + name: one for name, one in work.items()}
+
+    def has_finished(self, model: Model, step: Step) -> bool:
+        """See `Learner`. Trees of version 2 have finished if none of those that grow has found a split."""
+        if self.settings.version == 1 or step.round < EXPLORING_ROUNDS:
+            return False
+        forest = self.read_forest(model)
+        return len(forest.left) - int(forest.roots[-self.settings.depth :][0]) <= self.settings.depth
+
+    def _grow(self, model: Model, forest: Forest, scales: Scales, total: Int64, step: Step) -> tuple[Growth, Scales]:
+        """Return the forest after a round with a plan, and the next round's scales."""
+        objective = self.objective
+        labels, _, rest = self._divide_sums(total, step.round)
+        plan = Plan.read(model, forest, len(self.features), len(rest))
+        terms = plan.divide_sums(rest, objective.outputs)[0].sum(0).astype(np.float64)
+        adjusted = objective.adjust(scales, labels, terms, step.round)
+        forest = replace(forest, deviation=np.maximum(forest.deviation, adjusted.residual_scale))
+        unexplained = objective.measure_unexplained(forest, adjusted, terms)
+        evidence = None
+        if self.settings.version > 1:
+            evidence = float(read_tensors(model, {"evidence": ("float32", "1")}, {"1": 1}, WORK)["evidence"][0])
+        grower = Grower(self.settings, self.features, objective.has_numbers, unexplained, step, evidence)
+        return grower.grow(forest, plan, rest, scales.residual_scale), adjusted
+
+    def _count_groups(self, labels: Int64, grid: Float32, counts: Int64, step: Step) -> Counted:
+        """Return what a round's counts say about the linear part's terms."""
+        cells = zip(self._counted, grid, counts, strict=True)
+        ranges = {at: quantiles.find_range(edges, in_cells, step.min_group) for at, edges, in_cells in cells}
+        return Counted(int(labels[0]), step.min_group, {at: one for at, one in ranges.items() if one is not None})
 
     def count_columns(self, model: Model, total: Int64, step: Step) -> Counts | None:
         """See `Learner`. The grid counts a table's numbers, and only in some rounds."""
-        if not quantiles.is_counting(step.round):
+        if not self._is_counting(step.round):
             return None
         cells = zip(
             self._counted, self._read_work(model, step)[1], self._divide_sums(total, step.round)[1], strict=True
@@ -201,11 +274,24 @@ class TreesLearner(StandaloneLearner):
         histograms = tuple(filter(None, found))[: limits.MAX_HISTOGRAMS]
         return trim_counts(Counts(answers=max((one.total for one in histograms), default=1), histograms=histograms))
 
+    def _is_counting(self, round_number: int) -> bool:
+        """Return whether a round counts values on the grid. Later counts are only for clients that were missing."""
+        is_repeated = self.has_same_examples and round_number > quantiles.FIRST_COUNTS
+        return quantiles.is_counting(round_number) and not is_repeated
+
     def _divide_sums(self, sums: Int64, round_number: int) -> tuple[Int64, Int64, Int64]:
         """Return views of a round's three parts."""
         begin = self.objective.label_sums
-        end = begin + len(self._counted) * self._cells * quantiles.is_counting(round_number)
+        end = begin + len(self._counted) * self._cells * self._is_counting(round_number)
         return sums[:begin], sums[begin:end].reshape(-1, self._cells), sums[end:]
+
+    def _read_terms(self, model: Model, step: Step, sums: Int64) -> LinearPart | None:
+        """Return the terms whose products go into these sums, if this round learns the linear part."""
+        if self._start is None or step.round not in LINEAR_ROUNDS:
+            return None
+        terms = read_linear_part(model, WORK + LINEAR, len(self.features), self.objective.outputs)
+        require_valid(linear_code=terms is None or len(terms.code) <= self._start.count_room(sums))
+        return terms
 
     def _read_work(self, model: Model, step: Step) -> tuple[Scales, Float32, Float32]:
         """Return a round's scales, grid and candidates."""
@@ -234,6 +320,9 @@ class TreesLearner(StandaloneLearner):
             scores: Float64 = cache["scores"].copy()
         else:
             scores, done = np.tile(forest.bias.astype(np.float64), (len(values), 1)), 0
+            if forest.linear is not None:
+                for rows in self._cut_chunks(len(values)):
+                    forest.linear.add_scores(values[rows], scores[rows])
         for rows in self._cut_chunks(len(values)):
             for begin in range(done, trees, CHUNK_TREES):
                 walker.walk(range(begin, min(begin + CHUNK_TREES, trees)), rows, scores[rows])

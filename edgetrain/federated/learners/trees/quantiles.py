@@ -67,6 +67,17 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
     return _make_row(np.append(found, finer), len(edges)), _make_row(found, len(candidates))
 
 
+def find_range(edges: Float32, counts: Int64, min_group: int) -> tuple[float, float] | None:
+    """Return two edges with at least `min_group` examples beyond each; None if the grid has no such pair."""
+    running = np.maximum(counts, 0).astype(np.float64).cumsum()
+    if running[-1] < 2 * min_group:
+        return None
+    low, high, below = _merge_sparse_cells(edges, running, min_group)
+    first = high[below.searchsorted(min_group)]
+    last = low[below.searchsorted(below[-1] - min_group, "right").clip(max=len(low) - 1)]
+    return (float(first), float(last)) if first < last else None
+
+
 def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tuple[Float32, Float32, Float64]:
     """Return the bounds of the occupied cells and their running counts, in a grid that is too coarse to locate an example.
 
@@ -88,6 +99,10 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
     Sparse places come first, so that no candidate close to a gap between two clusters rules out the one in that gap.
     """
     order = np.argsort(low[:-1].astype(np.float64) - high[1:], kind="stable")
+    # After the first rounds, most cells are too close to an earlier candidate. Leaving them out here is much faster.
+    borders, counts = np.concatenate([[0], below_old, below[-1:]]), below[order]
+    following = borders.searchsorted(counts)
+    order = order[np.minimum(counts - borders[following - 1], borders[following] - counts) >= min_group]
     cells = order[select_cuts(below[order].tolist(), float(below[-1]), min_group, below_old.tolist())]
     return to_float32((high[cells].astype(np.float64) + low[cells + 1]) / 2)
 

@@ -1,0 +1,50 @@
+"""Tell from the histograms whether the residuals still depend on the columns. If not, `Trees(version=2)` split only for large gains.
+
+Divide pure noise anywhere: the squared difference of both sides' means, in units of its variance, is 1 on average. Whatever a round's
+mean has above 1 is added to the evidence, which fades slowly. So no rows have to be held out.
+"""
+
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float64, Int64
+from edgetrain.federated.learners.trees.arithmetic import sum_in_order
+from edgetrain.federated.learners.trees.objective import UNIT
+
+#: A run's first evidence, the share that remains after a round, and the evidence at which the doubt is a half.
+FIRST_EVIDENCE: Final = 1.0
+MEMORY: Final = 0.98
+HALF_DOUBT: Final = 2.0
+#: The most that a round adds. It keeps the evidence finite if the sums are false.
+MAX_EXCESS: Final = 1000.0
+
+
+def measure_excess(side: Int64, whole: Int64, squares: Int64, histogram: Array) -> float:
+    """Return by how much some divisions of leaves separate the gradients better than chance, as a mean over their histograms.
+
+    Each division has the sums of one `side` and of the `whole` leaf, like a bin's, and the leaf's `squares` of these gradients.
+    """
+    if not len(histogram):
+        return 0.0
+    hessian = np.maximum(side[:, 2::2], 0) + 1.0
+    other = np.maximum(whole[:, 2::2] - side[:, 2::2], 0) + 1.0
+    share = hessian / (hessian + other)
+    difference = side[:, 1::2] - share * whole[:, 1::2]
+    variance = float(UNIT) * np.maximum(squares, 1) * share * (1 - share)
+    ratios = sum_in_order(difference * difference) / (sum_in_order(variance) + 1)
+    counts = np.bincount(histogram)
+    means = np.bincount(histogram, ratios)[counts > 0] / counts[counts > 0]
+    return float(np.clip(means.cumsum()[-1] / len(means) - 1, 0, MAX_EXCESS))
+
+
+def measure_noise(by_leaf: Int64) -> Float64:
+    """Return what a random split of each leaf gains on average."""
+    terms = np.maximum(by_leaf, 0).astype(np.float64)
+    return np.asarray(UNIT * sum_in_order(terms[:, 3::3]) / (sum_in_order(terms[:, 2::3]) + 1))
+
+
+def compute_doubt(evidence: float) -> float:
+    """Return a number from 0 for much evidence to 1 for none."""
+    ratio = evidence / HALF_DOUBT
+    return 1 / (1 + ratio * ratio * ratio)

@@ -1,0 +1,204 @@
+"""Learn the linear part in a run's first rounds: choose its terms, add their products, and solve a ridge regression.
+
+For classes, each round is one step of iteratively reweighted least squares.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from math import isqrt
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array, Float32, Float64, Int64
+from edgetrain.federated.learners.linear.algebra import invert, multiply
+from edgetrain.federated.learners.trees.arithmetic import sum_in_order, to_float32
+from edgetrain.federated.learners.trees.features import Feature
+from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, MAX_BOUND, MIN_WIDTH, NUMBER, LinearPart
+from edgetrain.federated.learners.trees.objective import MAX_TERM, Objective
+
+#: Two rounds come before the trees. In the third, the part gives up what the first trees explain better. All have counts on the grid.
+LINEAR_ROUNDS: Final = (2, 3, 8)
+#: The most terms. Their products take 80,000 sums.
+MAX_TERMS: Final = 400
+#: The integer for a factor of 1, and the largest one. float64 adds the products of 2^21 examples exactly, in any order.
+UNIT: Final = 2**12
+MAX_FACTOR: Final = isqrt(MAX_TERM)
+#: The least ratio of Hessian to gradient. With less, the steps for a rare class overshoot.
+MIN_CURVATURE: Final = 1 / 4
+#: A column with more categories has a penalty of its own, which can remove it.
+FEW_CATEGORIES: Final = 8
+#: How often the penalties are estimated, their first value, and their bounds. A penalty counts as so many examples.
+ESTIMATES: Final = 4
+FIRST_PENALTY, MIN_PENALTY, MAX_PENALTY = 20.0, 0.1, 1e7
+#: A regression drops its terms if they gain less than this share of what the first trees gain. Later trees would have to undo them.
+MIN_GAIN: Final = 1 / 3
+#: The largest effect of a term, in units of the residuals' scale. Only false sums reach it.
+MAX_WEIGHT: Final = 1e4
+#: The variance of classes' gradients, relative to their Hessians. `MIN_CURVATURE` keeps it below 1.
+CLASS_NOISE: Final = 0.8
+
+
+class Counted(NamedTuple):
+    """A round's examples, the fewest on which a weight may rest, and `find_range`'s result for each number that has one."""
+
+    examples: int
+    min_group: int
+    ranges: dict[int, tuple[float, float]]
+
+
+@dataclass(frozen=True)
+class LinearStart:
+    """Both sides of these rounds. Their sums are the counts of gaps and categories, and then the products."""
+
+    features: Sequence[Feature]
+    objective: Objective
+
+    def count_wanted_sums(self) -> int:
+        """Return the sums that the terms of all features would need, up to `MAX_TERMS`."""
+        numbers = sum(not (one.categories or one.is_word) for one in self.features)
+        codes = len(self._codes)
+        size = min(1 + numbers + codes, MAX_TERMS) + self.objective.outputs
+        return codes + size * (size + 1) // 2
+
+    def add_counts(self, values: Float32, sums: Int64) -> None:
+        """Count the examples with each category and gap, as far as the `sums` have room."""
+        counts = [np.zeros(0, np.int64)]
+        for at, one in enumerate(self.features):
+            if one.categories:
+                counts.append(np.bincount(values[:, at].astype(np.intp), minlength=one.categories + 2)[1:])
+            elif one.mark >= 0:
+                counts.append(np.isnan(values[:, at]).sum(keepdims=True))
+        own, _ = self._divide_sums(sums)
+        own += np.concatenate(counts)[: len(own)]
+
+    def add_products(self, terms: LinearPart, values: Float32, targets: Float64, weights: Float64, sums: Int64) -> None:
+        """Add the weighted products of all pairs among the terms and the `targets`."""
+        factors = np.concatenate([terms.compute_terms(values), targets.T])
+        factors *= UNIT * np.sqrt(weights)
+        np.rint(np.clip(factors, -MAX_FACTOR, MAX_FACTOR, out=factors), out=factors)
+        products = (factors @ factors.T)[np.triu_indices(len(factors))]
+        self._divide_sums(sums)[1][: len(products)] += products.astype(np.int64)
+
+    def compute_targets(
+        self, forest: Forest, values: Float32, scores: Float64, y: Float32, scale: Float32
+    ) -> tuple[Float64, Float64]:
+        """Return the linear part's scores after Newton's step, divided by `scale`, and each example's Hessian."""
+        gradient, hessian, _ = self.objective.differentiate(scores, y)
+        if not self.objective.has_numbers:
+            hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
+        targets = -gradient / hessian
+        if forest.linear is not None:
+            forest.linear.add_scores(values, targets)
+        return targets / scale, hessian[:, 0]
+
+    def count_room(self, sums: Int64) -> int:
+        """Return the most terms whose products fit into these sums."""
+        size = (isqrt(8 * len(self._divide_sums(sums)[1]) + 1) - 1) // 2
+        return min(size - self.objective.outputs, MAX_TERMS)
+
+    def choose_terms(self, total: Int64, counted: Counted) -> LinearPart:
+        """Return the next round's terms: the numbers that have a range, and then the most frequent categories and gaps."""
+        rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
+        for at, (low, high) in counted.ranges.items():
+            if max(abs(low), abs(high)) <= MAX_BOUND / 2 and high - low >= 2 * MIN_WIDTH:
+                rows.append((at, NUMBER, low, min(max(self.features[at].mean, low), high), high))
+        codes, (counts, _) = self._codes, self._divide_sums(total)
+        frequent = np.argsort(-counts.astype(np.float64), kind="stable")[: (counts >= counted.min_group).sum()]
+        rows += [(*codes[at], 0.0, 0.0, 1.0) for at in frequent]
+        return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
+
+    def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted, scale: Float32) -> LinearPart:
+        """Return a forest's next linear part: the terms that rest on enough examples. The targets were divided by `scale`."""
+        size = len(terms.code)
+        means, centred, hessian = self._read_products(total, size)
+        variance = centred.diagonal()[:size] / hessian
+        kept = np.flatnonzero(self._find_large_groups(terms, total, counted) & (variance > 1 / UNIT**2))
+
+        # One penalty suits numbers with a deviation of 1, and categories with the values 0 and 2.
+        spread = np.sqrt(np.where(terms.code[kept] == NUMBER, variance[kept], 1 / 4))[:, None]
+        categories = np.array([one.categories for one in self.features])[terms.feature[kept]]
+        groups = np.where(categories > FEW_CATEGORIES, terms.feature[kept] + 1, 0)
+        matrix = centred[np.ix_(kept, kept)] / (spread * spread.T)
+        right = centred[kept, size:] / spread
+        squares = float(sum_in_order(centred.diagonal()[size:])) if self.objective.has_numbers else None
+        solved = _fit_ridge(matrix, right, squares, groups, counted.examples, hessian / counted.examples)
+
+        weight, gain = np.zeros(terms.weight.shape), np.zeros(size)
+        gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * len(scale))
+        if self.objective.has_numbers and gain.cumsum()[-1] < MIN_GAIN * forest.gain.cumsum()[-1]:
+            kept = kept[:0]
+        else:
+            weight[kept] = solved / spread
+        weight[0] = means[size:] - multiply(means[:size, None], weight)[0]
+        weight = np.clip(np.clip(weight, -MAX_WEIGHT, MAX_WEIGHT) * scale, -MAX_BOUND, MAX_BOUND)
+        return replace(terms, weight=to_float32(weight), gain=to_float32(gain)).select(np.append(0, kept))
+
+    def _read_products(self, total: Int64, terms: int) -> tuple[Float64, Float64, float]:
+        """Return the means of the terms and targets, the sums of products around these means, and the sum of the weights."""
+        size = terms + self.objective.outputs
+        products, upper = np.zeros((size, size)), np.triu_indices(size)
+        products[upper] = products.T[upper] = self._divide_sums(total)[1][: len(upper[0])] / UNIT**2
+        weight = max(float(products[0, 0]), 1 / UNIT)
+        means = products[0] / weight
+        return means, products - weight * (means[:, None] * means), weight
+
+    def _find_large_groups(self, terms: LinearPart, total: Int64, counted: Counted) -> Array:
+        """Return for each term whether its weight would rest on enough of this round's examples. Clients may have been missing."""
+        count_of = dict(zip(self._codes, self._divide_sums(total)[0].tolist(), strict=False))
+        pairs = zip(terms.feature.tolist(), terms.code.tolist(), strict=True)
+        counts = np.array([count_of.get(pair, 0) for pair in pairs], np.float64)
+        is_large = counts >= counted.min_group
+        # The examples without a term share the constant one. If they are few, the largest category joins them.
+        for feature in np.unique(terms.feature[is_large]):
+            own = np.flatnonzero(is_large & (terms.feature == feature))
+            if 0 < counted.examples - counts[own].cumsum()[-1] < counted.min_group:
+                is_large[own[counts[own].argmax()]] = False
+        for at in np.flatnonzero(terms.code == NUMBER):
+            low, high = counted.ranges.get(int(terms.feature[at]), (np.inf, -np.inf))
+            is_large[at] = max(low, terms.low[at]) < min(high, terms.high[at])
+        return is_large
+
+    @cached_property
+    def _codes(self) -> list[tuple[int, int]]:
+        """Return the feature and the code of each count."""
+        codes: list[tuple[int, int]] = []
+        for at, one in enumerate(self.features):
+            if one.categories:
+                codes += [(at, code) for code in range(1, one.categories + 2)]
+            elif one.mark >= 0:
+                codes.append((at, GAP))
+        return codes
+
+    def _divide_sums(self, sums: Int64) -> tuple[Int64, Int64]:
+        """Return views of the counts, which get at most half of the sums, and of the products."""
+        own = sums[self.objective.first_sums :]
+        end = min(len(self._codes), len(own) // 2)
+        return own[:end], own[end:]
+
+
+def _fit_ridge(
+    matrix: Float64, right: Float64, squares: float | None, groups: Array, examples: int, hessian: float
+) -> Float64:
+    """Return a ridge regression's weights. Each group of terms gets the penalty that makes the targets most likely.
+
+    `squares` is the sum of the squared targets, or None for classes, whose noise is known. `hessian` is an example's mean weight.
+    """
+    penalties, solved = np.full(len(groups), FIRST_PENALTY * hessian), np.zeros(right.shape)
+    for _ in range(ESTIMATES if len(groups) else 0):
+        inverse = invert(matrix + np.diag(penalties))
+        if inverse is None:  # the sums are false
+            break
+        solved = multiply(inverse, right)
+        # MacKay's update: the noise, times the group's degrees of freedom, over its squared weights.
+        freedom = np.clip(1 - penalties * inverse.diagonal(), 0, 1)
+        noise = CLASS_NOISE
+        if squares is not None:
+            explained = sum_in_order(solved * (right + penalties[:, None] * solved)).cumsum()[-1]
+            noise = max(squares - explained, 0) / max(examples - 1 - freedom.cumsum()[-1], 1)
+        sizes = np.maximum(np.bincount(groups, sum_in_order(solved * solved)), 1e-30)
+        wanted = noise * np.bincount(groups, freedom) / sizes
+        penalties = np.clip(wanted[groups], MIN_PENALTY * hessian, MAX_PENALTY)
+    return solved
