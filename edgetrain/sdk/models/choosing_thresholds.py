@@ -59,5 +59,5 @@ def _explain_unmeasured(session: Session, base: Manifest, spec: TaskSpec) -> str
     except InvalidRunInput:
         return "the data have a privacy budget"
     if index is None or not index.test_examples or spec.trainer is not None:
-        return "the cloud cannot test this task: --sites or --devices lets the owners of its data measure them"
+        return "the cloud cannot test this task: the owners of its data measure them if you add --sites or --devices"
     return None

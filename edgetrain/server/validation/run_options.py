@@ -25,7 +25,7 @@ def _of_clients(name: str, about: str) -> Option:
 
 
 class OtherRunOptions(TypedDict, total=False):
-    """`RunOptions` without the two that `simulate` has as parameters of its own."""
+    """`RunOptions` without those that `simulate` has as parameters of its own."""
 
     rounds: Annotated[int | None, Option(ROUNDS, "Number of rounds.", "10, or the task's")]
     clients_per_round: Annotated[
@@ -343,6 +343,7 @@ class OtherRunOptions(TypedDict, total=False):
     cohort: Mapping[str, int] | None
     cohorts: Sequence[Sequence[str]] | None
     same_devices_as: str | None
+    publish: bool | None
     device_goal: int | None
     over_select: float | None
     updates_per_tile: int | None
@@ -378,6 +379,7 @@ class RunOptions(OtherRunOptions, total=False):
             "0",
         ),
     ]
+    thresholds: Mapping[str, float] | None
 
 
 #: Python name -> the option, for those that commands have.

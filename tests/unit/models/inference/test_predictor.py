@@ -262,6 +262,8 @@ def test_several_files_are_named_and_steps_have_a_row_each(tmp_path, monkeypatch
         "in/one.npy,0,1,'=a,0.75,0.25",
         "in/two.npz,0,0,'=a,0.5,0.5",
     ]
+    edgetrain.predict(model, "in", thresholds="b=20%").write(text := io.StringIO())
+    assert text.getvalue().splitlines()[2] == "in/one.npy,0,1,b,0.75,0.25"
 
 
 @pytest.mark.parametrize(("kind", "takes"), [("pictures", "pictures"), ("sites", "pictures"), ("arrays", "arrays")])

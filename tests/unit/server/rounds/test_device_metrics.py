@@ -444,10 +444,12 @@ def test_devices_measure_a_version_in_a_run_without_rounds(fleet: Mixed, is_mask
 
 def test_devices_measure_the_thresholds_that_a_run_publishes(fleet: Mixed) -> None:
     put_version(fleet.stores)
+    fleet.stores.state_table.claim_version("toy", "first")
     start(fleet, 1, rounds=0, base_version=1, thresholds={"yes": 0.1}, publish=True)
     ask(fleet, 1)
     ticket = fleet.contributors.ticket("a", "toy", f"{METRICS},thresholds")
-    assert (ticket.thresholds, ticket.spec.key) == ((0.9, 0.1), keys.program_file("toy", "p1", keys.SPEC_FILE))
+    program = fleet.stores.models.find(keys.program_file("toy", "p1", keys.SPEC_FILE))
+    assert (ticket.thresholds, ticket.spec.sha256) == ((0.9, 0.1), program.sha256), "the program stays the same"
     fleet.contributors.evaluate(ticket, pack_tally(numbers_of(9, 10)))
     collect(fleet, 1)
     version = publish_model(fleet.stores, PublishModelRequest(run_id=RUN)).version
