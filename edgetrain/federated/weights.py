@@ -27,20 +27,40 @@ from edgetrain.federated.headers import (
 CHUNK: Final = 1 << 21
 #: NumPy's types by their names in a file.
 DTYPES: Final = {short: np.dtype(name).newbyteorder("<") for name, short in SAFETENSORS_NAME.items()}
+_COMPACT: Final = json.JSONEncoder(separators=(",", ":"))
 
 # --- writing -----------------------------------------------------------------------------------------------
 
 
 def encode_header(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None = None) -> bytes:
     """Return the header of a file that holds `specs` in this order. Equal arguments give equal bytes."""
-    header: dict[str, Any] = {METADATA: dict(sorted(metadata.items()))} if metadata else {}
+    return _join_header(_encode_layout(specs), metadata)
+
+
+def _encode_layout(specs: Iterable[TensorSpec]) -> str:
+    """Return the members of a header's JSON that describe the tensors."""
+    layout: dict[str, Any] = {}
     offset = 0
     for spec in specs:
         dtype = SAFETENSORS_NAME[spec.dtype]
         end = offset + spec.size * DTYPE_BYTES[dtype]
-        header[spec.name] = {"dtype": dtype, "shape": list(spec.shape), "data_offsets": [offset, end]}
+        layout[spec.name] = {"dtype": dtype, "shape": list(spec.shape), "data_offsets": [offset, end]}
         offset = end
-    text = json.dumps(header, separators=(",", ":")).encode()
+    return _COMPACT.encode(layout)[1:-1]
+
+
+@lru_cache(maxsize=16)
+def _encode_array_layout(arrays: tuple[tuple[str, tuple[int, ...], np.dtype[Any]], ...]) -> str:
+    """Return `_encode_layout` for arrays with these names, shapes and types. All updates of a run have the same ones."""
+    return _encode_layout(TensorSpec(name=name, shape=shape, dtype=dtype.name) for name, shape, dtype in arrays)
+
+
+def _join_header(layout: str, metadata: Mapping[str, str] | None) -> bytes:
+    """Return a header with its length, from the result of `_encode_layout`."""
+    members = [layout] if layout else []
+    if metadata:
+        members.insert(0, _COMPACT.encode({METADATA: dict(sorted(metadata.items()))})[1:-1])
+    text = ("{" + ",".join(members) + "}").encode()
     text += b" " * (-len(text) % LENGTH_BYTES)  # aligns the first tensor
     return len(text).to_bytes(LENGTH_BYTES, "little") + text
 
@@ -50,15 +70,9 @@ def encode_as_buffers(
 ) -> list[bytes | memoryview]:
     """Return the parts of a safetensors file that holds `tensors` in their own order. They share the tensors' memory."""
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
-    specs = [_make_tensor_spec(name, array.shape, array.dtype) for name, array in arrays.items()]
+    layout = _encode_array_layout(tuple([(name, array.shape, array.dtype) for name, array in arrays.items()]))
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
-    return [encode_header(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)]
-
-
-@lru_cache(maxsize=4096)
-def _make_tensor_spec(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorSpec:
-    """Describe a tensor. All updates of a run have the same ones, so each is validated once."""
-    return TensorSpec(name=name, shape=shape, dtype=dtype.name)
+    return [_join_header(layout, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)]
 
 
 def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:

@@ -33,6 +33,11 @@ class Optimizer(ABC):
         if "beta_2" in settings:
             self.second = allocate_tensors(shapes)
 
+    def restart(self) -> None:
+        """Return to the state before the first step."""
+        for moment in (*self.first, *self.second):
+            moment.fill(0)
+
     def next_rate(self, learning_rate: float) -> float:
         """Count a step, and return its learning rate with the optimiser's corrections."""
         return learning_rate
@@ -97,6 +102,11 @@ class Adam(Optimizer):
             settings[name] for name in ("beta_1", "beta_2", "optimizer_epsilon")
         )
         super().__init__(shapes, settings)
+        self._steps = self._earlier = 0
+
+    def restart(self) -> None:
+        """See `Optimizer`."""
+        super().restart()
         self._steps = self._earlier = 0
 
     def continue_from(self, roots: Iterable[Float32], earlier: int) -> None:

@@ -41,6 +41,8 @@ Planned = Iterable[tuple[Rows, float]]
 INFERRED_AT_ONCE: Final = 8
 #: Inputs that are standardised together: enough to amortise the calls, while they stay in a core's cache.
 SCALED_AT_ONCE: Final = 1 << 15
+#: The optimiser of a larger model is not kept between trainings, because of its memory.
+MAX_SPARE_PARAMETERS: Final = 1 << 17
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,7 @@ class TrainingProgram:
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
         self._draws = np.random.default_rng(0)
+        self._spare: tuple[object, Optimizer | None] = None, None
 
     @property
     def threads(self) -> int:
@@ -190,7 +193,7 @@ class TrainingProgram:
         weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
         start = self._checked_weights(base)
         self._engine.set_weights(start)
-        rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
+        rule = self._rule(settings, optimizer or self._restart_optimizer(settings), start, correction or Correction())
         self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
         planned, examples_of = self._examples(x, y, settings, planned)
         total, examples, steps, stopped = 0.0, 0, 0, False
@@ -216,6 +219,18 @@ class TrainingProgram:
     def optimizer_for(self, settings: ClientSettings) -> Optimizer | None:
         """Return the optimiser before its first step, or None for plain SGD."""
         return optimizer_of((self.spec.weights[i].shape for i in self._learned), settings)
+
+    def _restart_optimizer(self, settings: ClientSettings) -> Optimizer | None:
+        """Return `optimizer_for`. A small model reuses the last one, because making it costs a client as much as a step."""
+        kind = settings.optimizer, settings.of_optimizer
+        last_kind, optimizer = self._spare
+        if optimizer is not None and kind == last_kind:
+            optimizer.restart()
+            return optimizer
+        optimizer = self.optimizer_for(settings)
+        if self.spec.parameters <= MAX_SPARE_PARAMETERS:
+            self._spare = kind, optimizer
+        return optimizer
 
     def loss(self, weights: Mapping[str, Float32], x: Float32, y: Mapping[str, Array]) -> float:
         """Return the mean loss over the examples, without training and without the weights of classes and examples.

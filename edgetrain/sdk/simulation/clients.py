@@ -33,7 +33,12 @@ from edgetrain.models.runtime.metrics.tallies import Tally
 from edgetrain.models.runtime.programs import Load, Program
 from edgetrain.models.runtime.steps import examples_trained
 from edgetrain.models.runtime.trainers.program import load_program
-from edgetrain.models.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
+from edgetrain.models.runtime.trainers.thread_limits import (
+    OPENMP,
+    libraries_limited_to,
+    loaded_libraries_limited_to,
+    thread_variables,
+)
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.simulation.joined_sums import JoinedSums, can_join
 from edgetrain.sdk.simulation.processes import Processes
@@ -181,6 +186,8 @@ def start_workers(
             examples = sum(member.num_examples for member in read_run_index(stores, run).clients)
             if not needs_updates and isinstance(program, TrainingProgram) and can_join(run, program, examples):
                 joined = JoinedSums(stores, PROGRAMS, program, run)
+                if program.spec.is_standalone:  # its own threads share the cores, and those of BLAS would only spin
+                    one_core.enter_context(loaded_libraries_limited_to(1))
             elif _is_light(run, program.spec, examples):
                 is_light = True
                 one_core.enter_context(libraries_limited_to(1))

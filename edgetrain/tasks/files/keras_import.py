@@ -2,11 +2,12 @@
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar
 from typing import Final
 
 from edgetrain.common.entrances import IS_OWN_PROCESS
+from edgetrain.common.gc_tuning import keep_for_good
 
 #: Keras imports each of these if it is installed, and works without it.
 OPTIONAL_LIBRARIES: Final = ("IPython", "matplotlib", "pandas", "scipy", "sklearn")
@@ -25,12 +26,20 @@ def loading_generated_task() -> Iterator[None]:
 
 def import_keras() -> None:
     """Import Keras. It gets its optional libraries unless no code of the user's can need them: in a command, for a generated task."""
-    is_lean = _IS_GENERATED.get() and IS_OWN_PROCESS.get()
-    hidden = [name for name in OPTIONAL_LIBRARIES if is_lean and name not in sys.modules]
-    # None makes an import raise `ModuleNotFoundError`.
+    with ExitStack() as stack:
+        if _IS_GENERATED.get() and IS_OWN_PROCESS.get():
+            stack.enter_context(_hide_optional_libraries())
+            stack.enter_context(keep_for_good())
+        import keras  # noqa: F401
+
+
+@contextmanager
+def _hide_optional_libraries() -> Iterator[None]:
+    """Within the block, importing one of them raises `ModuleNotFoundError`, unless it has been imported before."""
+    hidden = [name for name in OPTIONAL_LIBRARIES if name not in sys.modules]
     sys.modules.update(dict.fromkeys(hidden))  # type: ignore[arg-type]
     try:
-        import keras  # noqa: F401
+        yield
     finally:
         for name in hidden:
             del sys.modules[name]

@@ -280,6 +280,9 @@ class Recording:
         level: int = 0,
     ) -> ModuleType:
         """Import as Python does. Record an import by the user's code, and watch the libraries that an import has added."""
+        # Most calls come from the top level of a library, which the arguments show sooner than the caller's frame.
+        if globals is not None and locals is globals and not self._is_users(str(globals.get("__file__"))):
+            return load(name, globals, locals, fromlist, level)
         caller, before = next(_frames()).f_code, len(sys.modules)
         is_users = self._is_users(caller.co_filename)
         if not is_users and caller.co_name == "<module>":  # a library is being imported

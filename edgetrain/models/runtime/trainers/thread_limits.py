@@ -37,6 +37,14 @@ def libraries_limited_to(cores: int | None) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def loaded_libraries_limited_to(threads: int) -> Iterator[None]:
+    """Lower the threads of the numerical libraries that are loaded, but not the usable cores."""
+    with ExitStack() as stack:
+        _lower_loaded(stack, threads)
+        yield
+
+
 def thread_variables(default: int) -> dict[str, str]:
     """Return the variables for a trainer: the user's own, or else the user's for OpenMP, or `default`. None exceeds a limit on cores."""
     most = usable_cores() if usable_cores() < visible_cores() else sys.maxsize
