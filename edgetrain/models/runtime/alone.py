@@ -1,7 +1,8 @@
 """Train a model on one owner's examples, round by round, without a server."""
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
 
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientSettings
@@ -13,6 +14,13 @@ from edgetrain.models.runtime.learners import CachingLearner, sum_examples
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.models.runtime.training_program import TrainingProgram
+
+#: On at most MAX_FEW_EXAMPLES, a learner has converged if its last RECENT_ROUNDS have lowered its loss by less than MIN_GAIN (ADR 72).
+MAX_FEW_EXAMPLES: Final = 1000
+RECENT_ROUNDS: Final = 6
+MIN_GAIN: Final = 0.06
+#: Trees gain little in the rounds that prepare them, so they get at least these.
+MIN_ROUNDS: Final = 16
 
 
 def train_alone(
@@ -27,11 +35,20 @@ def train_alone(
     client: str,
     until: float | None = None,
     clock: Callable[[], float] = time.time,
+    stops_early: bool = False,
 ) -> tuple[Tensors, int]:
-    """Train from the `first` weights without noise. Return the weights, and how many rounds were finished before `until`."""
+    """Train from the `first` weights without noise. Return the weights, and how many rounds were finished before `until`.
+
+    If it `stops_early`, a learner on few examples leaves out the rounds that hardly lower its loss.
+    """
     own, done = drop_auxiliary_tensors(first), 0
     if isinstance(program, TrainingProgram) and program.spec.learner is not None:
-        return _learn_alone(program, own, as_array(x), y, rounds, seed, lambda: until is not None and clock() > until)
+
+        def is_late() -> bool:
+            return until is not None and clock() > until
+
+        may_stop = stops_early and len(x) <= MAX_FEW_EXAMPLES
+        return _learn_alone(program, own, as_array(x), y, rounds, seed, is_late, stops_early=may_stop)
     if settings.example_privacy is not None:
         size = max(1, round(settings.example_privacy.sampling_rate * len(x)))
         settings = settings.model_copy(update={"example_privacy": None, "batch_size": size})
@@ -62,15 +79,25 @@ def _learn_alone(
     rounds: int,
     seed: int,
     is_late: Callable[[], bool],
+    *,
+    stops_early: bool,
 ) -> tuple[Tensors, int]:
     held, done = CachingLearner(program.spec), 0
     held.learner.is_exact = False  # this model is only compared with a run's
-    held.learner.has_same_examples = True
+    held.learner.has_same_examples = stops_early  # otherwise the rounds are those of a run
+    losses: list[float] = []
     for step in (Step(number, seed) for number in range(1, rounds + 1)):
         if (found := sum_examples(program, model, x, y, step, data_id="own", held=held, is_late=is_late)) is None:
             break
         model, done = held.learner.compute_next_model(model, found.sums, step), step.round
-        if held.learner.has_finished(model, step):
+        if found.loss is not None:
+            losses.append(found.loss)
+        if held.learner.has_finished(model, step) or (stops_early and _has_converged(losses)):
             done = rounds  # the others would change nothing
             break
     return drop_auxiliary_tensors(model), done
+
+
+def _has_converged(losses: Sequence[float]) -> bool:
+    """Return whether the last of these rounds have hardly lowered the loss."""
+    return len(losses) >= MIN_ROUNDS and losses[-1] > (1 - MIN_GAIN) * losses[-1 - RECENT_ROUNDS]

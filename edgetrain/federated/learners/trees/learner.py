@@ -276,7 +276,7 @@ class TreesLearner(StandaloneLearner):
 
     def _is_counting(self, round_number: int) -> bool:
         """Return whether a round counts values on the grid. Later counts are only for clients that were missing."""
-        is_repeated = self.has_same_examples and round_number > quantiles.FIRST_COUNTS
+        is_repeated = self.has_same_examples and round_number > max(LINEAR_ROUNDS)
         return quantiles.is_counting(round_number) and not is_repeated
 
     def _divide_sums(self, sums: Int64, round_number: int) -> tuple[Int64, Int64, Int64]:

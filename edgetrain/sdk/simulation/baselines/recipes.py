@@ -1,5 +1,6 @@
 """Choose the settings with which a single owner trains: one client, or the owner of all data."""
 
+from dataclasses import replace
 from math import ceil
 from typing import Final
 
@@ -16,7 +17,9 @@ ROUND_EXAMPLES: Final = 40_000
 def choose_alone(run: RunRecord, spec: TaskSpec, rounds: int) -> Recipe:
     """Return how one client trains. For tables it does not depend on the run's options, so poor ones do not lower the baseline."""
     own = _follow_run(run, spec, rounds)
-    return Recipe(own.input, spec.client, ROUNDS, is_local=True) if spec.has_table_defaults else own
+    if spec.has_table_defaults:
+        own = Recipe(own.input, spec.client, ROUNDS, is_local=True)
+    return replace(own, stops_early=True)
 
 
 def list_pooled(run: RunRecord, spec: TaskSpec, rounds: int, examples: int) -> list[Recipe]:

@@ -13,6 +13,7 @@ from edgetrain.contracts import ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.learners import Trees
 from edgetrain.contracts.metrics import main_metric
+from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.auxiliary_tensors import Tensors
 from edgetrain.federated.learners.registry import add_learner
@@ -50,6 +51,11 @@ MIN_FOLDS, MAX_FOLDS = 3, 5
 GROUPS: Final = 30
 #: One in this many pooled training examples chooses among recipes.
 VALIDATION: Final = 5
+#: With more pooled examples, a training in epochs is as good as single steps or better, so by default no trial chooses between them.
+MAX_TRIED_EXAMPLES: Final = 10_000
+#: A step of `fedsgd` needs no more examples than these, if a few parts take turns: the server's momentum averages them.
+MIN_STEP_EXAMPLES: Final = 5000
+MAX_PARTS: Final = 4
 #: Trees are tried on about this many rows times inputs and classes, and only if an update has at most this many sums.
 MAX_TREE_NUMBERS: Final = 4_000_000
 MAX_TREE_SUMS: Final = 250_000
@@ -124,6 +130,9 @@ class Rows:
         if self._is_by_client:
             return self._compare_on_clients(model)
         row = self._compare_on_test_set(self._side.program, model)
+        if self._is_pooled and row.outcome == "worse":  # pooling can always give the run's own model
+            model = self._weights
+            row = self._compare_on_test_set(self._side.program, model)
         return row.model_copy(update={"outcome": "similar"}) if model is self._weights else row
 
     def _compare_on_test_set(self, program: Program, model: Tensors) -> Baseline:
@@ -137,8 +146,10 @@ class Rows:
 
     def measure_trees(self) -> Baseline:
         """Train default trees in place of the network, on all clients' rows or a sample. Federating would give the same ones."""
+        weights, thresholds = replace_class_weights(self._spec.class_weight, self._spec.thresholds)
+        as_generated = self._spec.model_copy(update={"class_weight": weights, "thresholds": thresholds})
         try:
-            program = StandaloneProgram(add_learner(self._spec, Trees()))
+            program = StandaloneProgram(add_learner(as_generated, Trees(version=2)))
         except TaskInvalid as error:
             return Baseline(reason=str(error))
         if program.learner.sums > MAX_TREE_SUMS:
@@ -221,8 +232,7 @@ class Rows:
             new = {self._tests[at].client: self._tests[at] for at in fold[:MAX_TESTED]}
             others = ((name, self._side.read(member)) for name, member in self._members.items() if name not in new)
             if self._is_pooled:
-                joined = join_examples([examples for _, examples in others])
-                model = self._side.train(replace(recipe, is_local=self._spec.learner is not None), "pooled", joined)
+                model = self._repeat_run(recipe, join_examples([examples for _, examples in others]))
             else:
                 model = self._side.federate(recipe, others)
             for name, test in new.items():
@@ -235,6 +245,15 @@ class Rows:
         row = self._compare(found)
         # With personal models, the global one is worse for known clients anyway.
         return row if self.is_personal or not known else mark_loss_from_size(self._spec, row, known)
+
+    def _repeat_run(self, recipe: Recipe, joined: Examples) -> Tensors:
+        """Return the model of a run that `is_pooled`, for other examples."""
+        if self._spec.learner is not None:
+            return self._side.train(replace(recipe, is_local=True), "pooled", joined)
+        parts = min(len(joined[0]) // MIN_STEP_EXAMPLES, MAX_PARTS)
+        if parts > 1:
+            return self._side.train_in_parts(recipe, joined, parts)
+        return self._side.train(recipe, "pooled", joined)
 
     def _explain_missing_tests(self) -> str | None:
         if len(self._members) == 1:
@@ -249,10 +268,12 @@ class Rows:
         return None if self._run.input.cohorts is None else "`cohorts` names the clients of each round"
 
     def _challenge_run(self, examples: Examples) -> Tensors:
-        """Return the run's own network, unless the longest training in epochs does better on validation examples."""
+        """Return the network of the longest training in epochs, or with few examples the run's own if that recipe validates better."""
         recipe = list_pooled(self._run, self._spec, self._rounds, len(examples[0]))[-1]
         own = Recipe(self._run.input, self._run.client, self._rounds)
-        if recipe.client == own.client or self._choose_recipe([own, recipe], examples) is own:
+        if recipe.client == own.client:
+            return self._weights
+        if len(examples[0]) <= MAX_TRIED_EXAMPLES and self._choose_recipe([own, recipe], examples) is own:
             return self._weights
         return self._side.train(recipe, "pooled", examples)
 
@@ -311,12 +332,16 @@ class Rows:
     ) -> list[Pair]:
         """Measure both models on each group of examples. A trainer's own data stay whole."""
 
-        def measure(own: Program, weights: Tensors, part: Examples) -> Tally:
-            return tally_of(own, weights, after_round(part[0], self._rounds), part[1])
+        def measure(runner: Program, weights: Tensors, part: Examples) -> Tally:
+            return tally_of(runner, weights, after_round(part[0], self._rounds), part[1])
 
         parts = (
             [examples]
             if self._spec.reads_own_data
             else (select_rows(examples, groups == one) for one in np.unique(groups))
         )
-        return [(measure(program, model, part), measure(self._side.program, of_run, part)) for part in parts]
+        pairs: list[Pair] = []
+        for part in parts:
+            own = measure(program, model, part)
+            pairs.append((own, own if model is of_run else measure(self._side.program, of_run, part)))
+        return pairs

@@ -28,7 +28,7 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.task_data import store_part
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, HoldingCache, SharedStores, folder_stores, join_batches
 from edgetrain.sdk.simulation.tidying import TidyFolder
-from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples
+from edgetrain.server.rounds.evaluate_model import Examples, read_test_examples, select_rows
 from edgetrain.server.rounds.run_loop import train_round
 from edgetrain.server.rounds.shared import RoundStores, read_run_index
 from edgetrain.server.rounds.start_run import locate_first_weights
@@ -39,12 +39,16 @@ from edgetrain.storage.base import write_record
 
 @dataclass(frozen=True)
 class Recipe:
-    """How a model is trained, for `rounds` of the input's. If it `is_local`, a single client needs no server for it."""
+    """How a model is trained, for `rounds` of the input's. If it `is_local`, a single client needs no server for it.
+
+    For `stops_early` see `train_alone`.
+    """
 
     input: RunInput
     client: ClientSettings
     rounds: int
     is_local: bool = False
+    stops_early: bool = False
 
 
 class SideRuns:
@@ -73,8 +77,26 @@ class SideRuns:
         """Return the model of a single owner."""
         if not recipe.is_local:
             return self.federate(recipe, [(client, examples)])
-        first, seed = weights.decode(self._first), recipe.input.seed
-        return train_alone(self.program, first, *examples, recipe.client, recipe.rounds, seed=seed, client=client)[0]
+        model, _ = train_alone(
+            self.program,
+            weights.decode(self._first),
+            *examples,
+            recipe.client,
+            recipe.rounds,
+            seed=recipe.input.seed,
+            client=client,
+            stops_early=recipe.stops_early,
+        )
+        return model
+
+    def train_in_parts(self, recipe: Recipe, examples: Examples, parts: int) -> Tensors:
+        """Return the global model of so many random parts of the examples, which take turns: each round has one."""
+        names = [f"part{number}" for number in range(parts)]
+        owners = np.random.default_rng(recipe.input.seed).permutation(len(examples[0])) % parts
+        turns = tuple((names[number % parts],) for number in range(recipe.rounds))
+        given = recipe.input.model_copy(update={"cohorts": turns, "clients_per_round": 1})
+        clients = ((name, select_rows(examples, owners == number)) for number, name in enumerate(names))
+        return self.federate(replace(recipe, input=given), clients)
 
     def federate(self, recipe: Recipe, clients: Iterable[tuple[str, Examples]]) -> Tensors:
         """Return the global model of these clients, which the steps of a run compute in a temporary folder."""
