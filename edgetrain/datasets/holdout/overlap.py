@@ -26,7 +26,10 @@ def list_telling_keys(x: Array, examples: int) -> Keys:
 def count_shared_rows(training: Sequence[Keys], test_x: Array) -> int:
     """Return how many test examples are copies of training examples, whose `hash_rows` are given."""
     keys, counts = np.unique(np.concatenate(training), return_counts=True)
-    return int(np.isin(list_telling_keys(test_x, counts.sum() + len(test_x)), keys[counts < MIN_COMMON_COUNT]).sum())
+    tested = list_telling_keys(test_x, counts.sum() + len(test_x))
+    rare = keys[counts < MIN_COMMON_COUNT]
+    # They are sorted, which `np.isin` would do again.
+    return int((rare.searchsorted(tested, "right") - rare.searchsorted(tested)).sum())
 
 
 def describe_shared(shared: int, tested: int) -> tuple[list[str], list[str]]:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final
 
 import numpy as np
@@ -107,10 +108,12 @@ class Planner:
 
     def _locate(self, forest: Forest, nodes: Array) -> Array:
         """Return the position among the flat candidates of the first that is not below each node's threshold."""
-        feature = forest.feature[nodes]
-        return np.asarray(
-            feature * self.candidates.shape[1] + (self.candidates[feature] < forest.threshold[nodes, None]).sum(1)
-        )
+        return np.asarray(self._flat_candidates.searchsorted(forest.feature[nodes] + 1j * forest.threshold[nodes]))
+
+    @cached_property
+    def _flat_candidates(self) -> Array:
+        """Return the candidates as one sorted array: complex numbers are ordered by their real part, here the feature, first."""
+        return np.asarray(np.arange(len(self.candidates))[:, None] + 1j * self.candidates).ravel()
 
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
         """Return `cuts` rising candidates of each range: evenly spaced from a random start, and denser around recent splits."""
