@@ -80,6 +80,10 @@ INDENT: Final = 4
 MANY_RARE_ROWS: Final = 500
 #: The server's momentum if classes are rare, whose gradients are small.
 RARE_MOMENTUM: Final = 0.7
+RARE_TRAINING: Final = """\
+# For central training. A few rare validation rows cannot tell when to stop, so it runs all epochs.
+training_defaults = TrainingDefaults(epochs=40, batch_size=32, learning_rate=0.01, patience=0)
+"""
 TREE_SETTINGS: Final = {
     "depth": "the most levels of a tree",
     "learning_rate": "shared by the trees that grow at once; a lower one needs more rounds",
@@ -162,7 +166,9 @@ columns = Columns(
 def _format_trees(survey: TableSurvey) -> tuple[str, str]:
     """Return the imports and the settings of trees. They do not depend on the clients."""
     kind = "" if survey.classes else 'kind = "regression"\n'
-    fields = "".join(f"    {name}={getattr(Trees(version=2), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items())
+    fields = "".join(
+        f"    {name}={getattr(Trees(version=2), name)!r},  # {remark}\n" for name, remark in TREE_SETTINGS.items()
+    )
     imports = "from edgetrain import Trees\nfrom edgetrain.contracts import TaskOrigin"
     return imports, f"{kind}\n# Gradient-boosted trees. More rounds add more of them.\nlearner = Trees(\n{fields})"
 
@@ -187,6 +193,9 @@ def _format_network(survey: TableSurvey, origin: TaskOrigin) -> tuple[str, str]:
     else:
         settings += format_private_defaults(_list_local_defaults(network), DpSgd())
         names.append("DpSgd")
+    if has_rare_classes(survey.counts) and not survey.columns.text_inputs:
+        settings += RARE_TRAINING
+        names.append("TrainingDefaults")
     settings += _format_client_settings(survey, network, knows_rows=knows_rows and not survey.is_sample)
     if has_fedsgd:
         names.append("FedSgd")

@@ -11,11 +11,11 @@ DOMINANT_CLASS_SHARE: Final = 0.9
 #: A class with fewer rows, which may be a typo, counts as if it had this many.
 MIN_CLASS_ROWS: Final = 10
 #: Keras's penalties, in standard errors of the largest class's share. That is about the gradient which an input has by chance.
-RARE_L1: Final = 0.35
-RARE_L2: Final = 0.25
+RARE_L1: Final = 0.65
+RARE_L2: Final = 0.2
 #: Without rare classes, a table with at least WIDE_INPUTS inputs gets this L1 penalty besides its weight decay.
-WIDE_L1: Final = 0.15
-#: The L1 penalties hold for this many inputs, and grow with their root.
+WIDE_L1: Final = 0.18
+#: The L1 penalties hold for this many inputs, and grow with the fourth root of their number.
 WIDE_INPUTS: Final = 30
 #: The largest threshold with two digits.
 MAX_THRESHOLD: Final = 0.99
@@ -61,7 +61,7 @@ def choose_l1(counts: Sequence[int], inputs: int) -> float:
         factor = WIDE_L1
     else:
         return 0.0
-    return _round(factor * _compute_standard_error(counts) * math.sqrt(inputs / WIDE_INPUTS))
+    return _round(factor * _compute_standard_error(counts) * (inputs / WIDE_INPUTS) ** 0.25)
 
 
 def choose_l2(counts: Sequence[int]) -> float:

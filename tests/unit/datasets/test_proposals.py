@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 import numpy as np
 import pandas as pd
 import pytest
+from sklearn.linear_model import LogisticRegression
 from sklearn.metrics import balanced_accuracy_score, log_loss
 
 import edgetrain
@@ -296,6 +297,7 @@ def test_rare_classes_get_thresholds_from_all_clients_and_a_metric_that_shows_th
     exec(source, defined)  # noqa: S102
     assert "class_weight" not in defined
     assert defined.get("thresholds") == thresholds
+    assert ("training_defaults" in defined) == (thresholds is not None and not has_trees)
     assert defined["metrics"][0] == ("balanced_accuracy" if thresholds else "accuracy")
 
 
@@ -313,7 +315,7 @@ def test_few_rare_rows_get_a_small_network(folder, counts, changed, widths):
     assert re.findall(r"Dense\((\d+)", task_source(survey)) == widths
 
 
-@pytest.mark.parametrize(("inputs", "penalty"), [(29, []), (120, ["l1=0.0047, l2=0.0"])])
+@pytest.mark.parametrize(("inputs", "penalty"), [(29, []), (120, ["l1=0.004, l2=0.0"])])
 def test_only_a_wide_table_gets_a_penalty_without_rare_classes(folder, inputs, penalty):
     survey = survey_tables(tables_in(folder(["a", "b", "kind"], _rows("xyxy"))))
     columns = Columns(*(Number(f"x{at}", mean=0.0, deviation=1.0) for at in range(inputs)))
@@ -336,8 +338,10 @@ def test_a_network_has_true_probabilities_although_clients_have_other_shares_of_
         "pumps", data="old.csv", label_column="state", clients=5, alpha=0.5, baselines=False, processes=1
     )
     answers = result.predict(table[3_000:])
+    pooled = LogisticRegression().fit(x[:3_000], fails[:3_000]).predict_proba(x[3_000:])[:, 1]
+    weighted = LogisticRegression(class_weight="balanced").fit(x[:3_000], fails[:3_000]).predict(x[3_000:])
     true, fails = true[3_000:], fails[3_000:]
     assert answers.values[:, 0].mean() == pytest.approx(true.mean(), rel=0.25)
-    assert log_loss(fails, answers.values[:, 0]) < 1.1 * log_loss(fails, true)
+    assert log_loss(fails, answers.values[:, 0]) < 1.05 * log_loss(fails, pooled)
     found = np.array(answers.classes) == "fails"
-    assert balanced_accuracy_score(fails, found) > balanced_accuracy_score(fails, true > true.mean()) - 0.04
+    assert balanced_accuracy_score(fails, found) > balanced_accuracy_score(fails, weighted)

@@ -165,6 +165,8 @@ def test_columns_that_differ_between_sites(tmp_path):
         "The column age is left out, because only 1 of 2 sites have it.",
         "The column pressure is left out, because its kind or its unit differs between the sites.",
         "The column weight is left out, because its kind or its unit differs between the sites.",
+        "The model is a network. Boosted trees often learn more from a table, in less time: try `--model trees` for another task, "
+        "if the sites may share sums.",
     ]
 
 
@@ -492,7 +494,7 @@ def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     american = frame.assign(seen=pd.to_datetime(frame.seen, dayfirst=True).dt.strftime("%m/%d/%Y"))
     folders = sites(tmp_path, frame, american)
     source, reasons = propose_task_source(described(folders, 10), "died", None)
-    assert "A class with fewer than 10 rows at each site may be missing" in reasons[-1]
+    assert "A class with fewer than 10 rows at each site may be missing" in reasons[-2]
     spec = spec_of(task_of(tmp_path, source))
     first, second = (
         read_examples(folders[0], spec, "a", USUAL),
