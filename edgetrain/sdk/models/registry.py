@@ -101,7 +101,7 @@ def download_model(federation: Federation, manifest: Manifest, folder: Path) -> 
 
 @contextmanager
 def update_model_folder(folder: Path) -> Iterator[FolderUpdate]:
-    """Yield an update of a user's folder for a model. It removes an earlier manifest, reference and thresholds, which describe another model."""
+    """Yield an update of a user's folder for a model. It removes the files that describe an earlier model."""
     with update_folder(folder) as update:
         update.obsolete.extend((keys.MANIFEST_FILE, keys.REFERENCE_FILE, keys.THRESHOLDS_FILE))
         yield update

@@ -9,7 +9,8 @@ from edgetrain.common.whole_files import write_files
 from edgetrain.contracts import TaskSpec
 
 RULE: Final = (
-    "Convert the model's logits to probabilities. The predicted class is the one with the largest probability / threshold. "
+    "Take the model's probabilities, or compute them from its logits. "
+    "The predicted class is the one with the largest probability / threshold. "
     "In a tie it is the one with the smaller threshold."
 )
 

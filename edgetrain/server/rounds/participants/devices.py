@@ -45,7 +45,7 @@ from edgetrain.server.rounds.participants.remote import (
     read_tickets,
 )
 from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.state.fleet.missing_devices import read_awaited_clients
+from edgetrain.server.state.fleet.missing_devices import name_missing, read_awaited_clients
 from edgetrain.server.state.fleet.reachable import needed_devices
 from edgetrain.server.state.fleet.sites import Wake
 from edgetrain.server.state.run_history import list_measuring_devices
@@ -213,14 +213,16 @@ class Devices(Participants):
             missing=missing,
         )
 
-    def _list_too_old(self, stores: RoundStores) -> list[str]:
-        """Return the devices that lack a feature for the run's evaluation. A private run does not publish who has taken part."""
+    def _list_too_old(self, stores: RoundStores) -> tuple[str, ...]:
+        """Name the devices that lack a feature for the run's evaluation. A private run does not publish who has taken part."""
         opened = stores.tickets.opened(self.run.task, self.run.run_id)
         if opened is None or self.run.input.privacy is not None:
-            return []
+            return ()
         clients = read_awaited_clients(stores.tickets, opened.round, opened.round.only_devices)
-        declines = {one.client: one.declines.get(self.run.run_id) for one in clients}
-        return [client for client, decline in declines.items() if decline is not None and decline.cause == "upgrade"]
+        declined = [one for one in clients if self.run.run_id in one.declines]
+        return name_missing(
+            stores.devices, [one for one in declined if one.declines[self.run.run_id].cause == "upgrade"]
+        )
 
 
 def _explain_missing_tallies(run: RunRecord, able: int) -> str:

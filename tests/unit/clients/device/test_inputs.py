@@ -198,7 +198,10 @@ def test_an_earlier_device_gets_detectors_and_otherwise_advice(machine, cloud, m
     assert (report.version, report.upgrade_for) == (2, None)
 
 
-@pytest.mark.parametrize(("header", "lack"), [("RUNS_LEARNERS", "learners"), ("READS_TEXT", "text_columns")])
+@pytest.mark.parametrize(
+    ("header", "lack"),
+    [("RUNS_LEARNERS", "learners"), ("READS_TEXT", "text_columns"), ("APPLIES_THRESHOLDS", "thresholds")],
+)
 def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
     machine, cloud, monkeypatch, header, lack
 ):
@@ -209,6 +212,10 @@ def test_a_device_that_cannot_read_a_task_keeps_its_version_and_halts_nothing(
     spec = json.loads(files[keys.SPEC_FILE])
     if lack == "learners":
         spec["learner"] = {"name": "linear", "sums": 1, "max_term": 1, "rounds": 1}
+    elif lack == "thresholds":
+        spec["kind"] = "classification"
+        spec["y"][0]["shape"] = []
+        spec["preprocessing"]["edgetrain_thresholds"] = [1 / (2 + at) for at in range(len(spec["labels"]))]
     else:
         spec["preprocessing"]["table_columns"] = Columns(Text("note", *spec["x"]["shape"])).to_json()
     files[keys.SPEC_FILE] = json.dumps(spec).encode()

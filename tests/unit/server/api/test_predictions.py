@@ -17,7 +17,7 @@ from tests.helpers.api.bad_requests import AS_JPEG, JSON, sent
 from tests.helpers.api.gateway import Answer, Api
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.images import jpeg, png
-from tests.helpers.fakes.predictors import use_matrices, write_pumps
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps
 
 ROWS = [{"Heat": 81.5, "Line": "B", "Age": None}, {"Heat": -3, "Line": "A", "Age": 2}]
 CSV = "Heat;Line;Age;Größe\r\n81,5;B;;x\r\n-3;A;2;y\r\n"
@@ -139,6 +139,17 @@ def test_a_description_has_an_example_that_is_answered_and_changes_with_the_vers
     assert pumps.get("/predictions/pumps", if_none_match=first.headers["ETag"]).status == 304
     pumps.versions.promote("pumps", 2)
     assert pumps.get("/predictions/pumps", if_none_match=first.headers["ETag"]).json["version"] == 2
+
+
+def test_an_earlier_page_of_the_web_app_gets_no_version_with_thresholds(pumps: Api) -> None:
+    page = {"sec_fetch_site": "same-origin"}
+    assert pumps.get("/predictions/pumps", **page).status == 200
+    spec = spec_for((5,), ("ok", "fails")).with_thresholds((0.9, 0.1))
+    pumps.versions.publish("pumps", 3, {"model.tflite": b"m", "task.json": spec.model_dump_json().encode()})
+    pumps.versions.promote("pumps", 3)
+    assert "reload the page" in pumps.get("/predictions/pumps", **page).json["error"]["message"]
+    assert pumps.get("/predictions/pumps?features=thresholds", **page).json["thresholds"] == [0.9, 0.1]
+    assert pumps.get("/predictions/pumps").json["thresholds"] == [0.9, 0.1]
 
 
 def test_a_description_names_the_columns_that_are_ignored_on_purpose(pumps: Api, tmp_path: Path) -> None:

@@ -155,6 +155,16 @@ def test_devices_get_the_weights_in_the_new_order_or_else_the_versions_own_progr
     assert np.array_equal(moved, own[[1, 0, 2]])
 
 
+@pytest.mark.parametrize(("own", "expected"), [((0.7, 0.3), (0.7, 0.3)), (None, (0.5, 0.5)), ((0.1, 0.9), None)])
+def test_a_version_is_measured_by_its_own_thresholds_in_the_current_program(trained, own, expected):
+    put_program(trained.stores, "p2", made=SPEC.with_thresholds((0.1, 0.9)))
+    body = SPEC.with_thresholds(own).model_dump_json().encode()
+    trained.stores.models.put(keys.model_file("toy", 1, keys.SPEC_FILE), body)
+    trained.start("measure", **MEASURE)
+    record = read_run_record(trained.stores.runs, "measure")
+    assert (record.program_id, record.thresholds) == ("p2", expected)
+
+
 def test_a_version_is_measured_with_its_own_decoding_or_else_with_a_caveat(trained):
     averaging = SPEC.model_copy(update={"preprocessing": {"average_boxes": True}})
     put_program(trained.stores, "averaging", made=averaging)
