@@ -1,4 +1,4 @@
-"""Import Keras, if possible without the libraries that it only offers adapters for. They take two fifths of its import (ADR 72)."""
+"""Import Keras, if possible without the libraries that it only offers adapters for. They take two fifths of its import (ADR 98)."""
 
 import sys
 from collections.abc import Iterator

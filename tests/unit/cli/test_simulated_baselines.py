@@ -138,6 +138,50 @@ def test_the_test_set_does_not_choose_the_pooled_model(simulate, monkeypatch):
     assert pooled.metrics[MAE] == pooled.federated[MAE] > 7
 
 
+@pytest.mark.parametrize(("answer", "is_shown"), [(8, True), (-8, False)])
+def test_many_examples_get_one_pooled_training_unless_it_is_worse_than_the_run(simulate, monkeypatch, answer, is_shown):
+    other = rows.Recipe(None, ClientSettings(epochs=7), 1)
+    model = {"body.unused": np.float32([0]), "head.mean": np.float32([answer])}
+    sizes = []
+
+    def train(_side, _recipe, _client, examples):
+        sizes.append(len(examples[0]))
+        return model
+
+    monkeypatch.setattr(rows.SideRuns, "train", train)
+    monkeypatch.setattr(rows, "list_pooled", lambda *_: [other])
+    monkeypatch.setattr(rows, "MAX_TRIED_EXAMPLES", 599)
+    monkeypatch.setattr(measuring.FinishedRun, "is_pooled", True)
+    pooled = simulate(test=(np.zeros((40, 1)), np.full((40, 1), 9.0))).baselines.pooled
+    assert sizes == [600]
+    assert (pooled.metrics[MAE], pooled.outcome) == ((1, "better") if is_shown else (pooled.federated[MAE], "similar"))
+
+
+def test_the_model_for_new_clients_takes_turns_on_parts_of_the_other_clients_examples(simulate, monkeypatch):
+    federate, found = rows.SideRuns.federate, []
+
+    def watch(side, recipe, clients):
+        parts = dict(clients)
+        model = federate(side, recipe, parts.items())
+        if recipe.input.cohorts:
+            found.append((recipe.input.cohorts, [y["y"] for _, y in parts.values()], model["head.mean"]))
+        return model
+
+    monkeypatch.setattr(rows.SideRuns, "federate", watch)
+    monkeypatch.setattr(rows, "MIN_STEP_EXAMPLES", 100)
+    monkeypatch.setattr(rows, "MAX_PARTS", 2)
+    monkeypatch.setattr(measuring.FinishedRun, "is_pooled", True)
+    assert simulate(rounds=3).baselines.new_client.reason is None
+    levels = set()
+    for cohorts, (first, second), mean in found:
+        assert cohorts == (("part0",), ("part1",), ("part0",))
+        assert mean == pytest.approx(first.mean(), abs=1e-4)
+        assert np.intersect1d(first, second).size < 3  # a few labels are equal by chance
+        assert {*first.round().ravel()} == {*second.round().ravel()}  # each part has examples of both other clients
+        levels.add(frozenset(first.round().ravel().tolist()))
+    assert levels == {frozenset(pair) for pair in ((0, 1), (0, 3), (1, 3))}
+
+
 @pytest.mark.parametrize("has_own_levels", [True, False])
 def test_fewer_examples_are_not_mistaken_for_recognising_clients(tmp_path, monkeypatch, has_own_levels):
     """Either each client has its own input and label, or only all clients together fill two leaves."""

@@ -1,4 +1,4 @@
-"""Propose the next simulation from a run's baselines. ADR 72 has what each proposal gave on real data."""
+"""Propose the next simulation from a run's baselines. ADR 72 says how the proposals were tried."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextvars import ContextVar

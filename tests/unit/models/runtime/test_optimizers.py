@@ -82,3 +82,15 @@ def test_a_run_keeps_the_settings_that_it_leaves_out_unless_they_are_for_another
     assert ClientOverrides(momentum=0).over(task).unusable is None
     assert "expected the optimizer sgd or rmsprop" in ClientOverrides(momentum=0.5).over(adam).unusable
     assert "expected a momentum" in ClientSettings(nesterov=True).unusable
+
+
+def test_a_training_does_not_depend_on_the_programs_earlier_ones(network, examples):
+    base, (x, y) = network.weights, examples(20)
+    adam = ClientSettings(optimizer="adam", learning_rate=0.01, batch_size=8)
+    used = TrainingProgram(network.program, network.spec)
+    for settings in (adam, adam, adam.changed({"beta_1": 0.5}), adam.changed({"optimizer": "rmsprop"})):
+        first, second = (
+            program.train(base, x, y, settings, np.random.default_rng(0), deadline=None).weights
+            for program in (used, TrainingProgram(network.program, network.spec))
+        )
+        assert all(np.array_equal(first[name], second[name]) for name in base)
