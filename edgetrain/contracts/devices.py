@@ -14,7 +14,16 @@ Pem = Annotated[str, Field(max_length=1_000, description="A public key on the cu
 Base64 = Annotated[str, Field(max_length=200, pattern=r"^[A-Za-z0-9+/]+={0,2}$")]
 Reason = Annotated[str, Field(max_length=limits.DEVICE_REASON_CHARACTERS)]
 #: What keeps a device from running a version: a later Edgetrain, or ONNX Runtime.
-Lack = Literal["edgetrain", "onnxruntime", "learners", "text_columns", "input_kind", "average_boxes", "thresholds"]
+Lack = Literal[
+    "edgetrain",
+    "onnxruntime",
+    "learners",
+    "text_columns",
+    "input_kind",
+    "average_boxes",
+    "thresholds",
+    "shaped_numbers",
+]
 DeviceProblem = Literal[
     "disk_full", "disk_unwritable", "download_failed", "rollout_outdated", "rollout_invalid", "own_model"
 ]
@@ -169,6 +178,8 @@ class Rollout(Contract):
     averaging_models: tuple[Version, ...] | None = optional()
     #: Classifiers with thresholds, which earlier devices would ignore.
     threshold_models: tuple[Version, ...] | None = optional()
+    #: Those that predict numbers for each step or pixel.
+    shaped_models: tuple[Version, ...] | None = optional()
     #: Those whose kind of input not every device reads, each with its name.
     input_kinds: tuple[tuple[Version, str], ...] | None = optional()
     #: The sequence of its first order, if that was renewed since.

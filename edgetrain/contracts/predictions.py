@@ -65,7 +65,7 @@ class ModelInterface(Contract):
     shape: tuple[int, ...] = Field(description="The shape of an instance as an array of numbers.")
     columns: tuple[InputColumn, ...] = Field(description="Empty unless it takes rows.")
     missing: tuple[str, ...] = Field(description="Further texts that stand for a gap.")
-    steps: tuple[int, ...] = Field(description="The shape of an instance's steps, if each gets a class.")
+    steps: tuple[int, ...] = Field(description="The shape of an instance's steps, if each gets a class or numbers.")
     x_range: tuple[float, float] | None = Field(description="The smallest and the largest number of an array.")
     ink: tuple[float, float] | None = optional(
         "For the task `digits`: the numbers of paper and of ink. It also takes an image of one digit."
@@ -123,7 +123,9 @@ class InstancePrediction(Contract):
     probabilities: dict[str, float | list[Any]] | None = optional(
         "Of each class or label; with steps, nested as they are."
     )
-    values: dict[str, float] | None = optional("Numbers: the predicted ones.")
+    values: dict[str, float | list[Any]] | None = optional(
+        "Numbers: the predicted ones; with steps, nested as they are."
+    )
     objects: tuple[FoundObject, ...] | None = optional("Boxes: the objects, best first.")
 
 

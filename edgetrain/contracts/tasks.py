@@ -83,6 +83,13 @@ class TensorSpec(Contract):
         return total
 
 
+def find_steps(kind: Kind, label_shape: tuple[int, ...]) -> tuple[int, ...]:
+    """Return the axes of an example's labels that are its steps or pixels. The last axis of numbers has their channels."""
+    if kind == "regression":
+        return label_shape[:-1]
+    return label_shape if kind == "classification" else ()
+
+
 class FrozenWeight(Contract):
     """The position of a weight in a task's frozen model: its first byte, and the order of its axes there."""
 
@@ -351,8 +358,13 @@ class TaskSpec(Contract):
 
     @property
     def steps(self) -> tuple[int, ...]:
-        """Return the shape of an example's steps if each has its own class, otherwise ()."""
-        return self.y[0].shape if self.kind == "classification" and self.y else ()
+        """Return the shape of an example's steps or pixels if each has its own class or its own numbers, otherwise ()."""
+        return find_steps(self.kind, self.y[0].shape) if self.y else ()
+
+    @property
+    def has_shaped_numbers(self) -> bool:
+        """Return whether it predicts numbers for each step or pixel. Earlier devices and sites cannot."""
+        return self.kind == "regression" and bool(self.steps)
 
     @property
     def learned(self) -> tuple[TensorSpec, ...]:

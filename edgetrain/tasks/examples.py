@@ -5,6 +5,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.contracts.tasks import find_steps
 from edgetrain.inputs.arrays import examples
 from edgetrain.inputs.arrays.examples import FloatArray
 from edgetrain.models.runtime import weighting
@@ -17,9 +18,7 @@ def checked_weights(task: Task, where: str, weights: Any, count: int) -> FloatAr
     Raises:
         DataFileInvalid: they have another shape, or one is negative or not a number.
     """
-    return weighting.checked_weights(
-        where, np.asarray(weights), count, task.y[0].shape if task.kind == "classification" else ()
-    )
+    return weighting.checked_weights(where, np.asarray(weights), count, find_steps(task.kind, task.y[0].shape))
 
 
 def checked_examples(
@@ -38,5 +37,5 @@ def checked_examples(
         labels=task.labels,
         x_range=task.x_range,
         kind=task.kind,
-        steps=task.y[0].shape,
+        steps=find_steps(task.kind, task.y[0].shape),
     )

@@ -10,7 +10,7 @@ import keras
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import ModelShapes
 from edgetrain.tasks.keras_internals import layers_within
-from edgetrain.tasks.models import find_final_activation, get_named_inputs
+from edgetrain.tasks.models import find_final_activation, get_named_inputs, split_into_inputs
 
 
 def functional(model: Any, example: tuple[int, ...] | None) -> Any:
@@ -22,7 +22,7 @@ def functional(model: Any, example: tuple[int, ...] | None) -> Any:
     if not isinstance(model, keras.Model):
         raise TaskInvalid(f"the model is {type(model).__name__}: expected a Keras model")
     if model.layers and getattr(model, "inputs", None):
-        return model
+        return _fix_open_dimensions(model, example)
     if example is None or not model.layers:
         raise TaskInvalid(
             "the model does not define the shape of an example: expected `keras.layers.Input(shape)` as its first layer"
@@ -32,6 +32,31 @@ def functional(model: Any, example: tuple[int, ...] | None) -> Any:
         return model
     inputs = keras.Input(example)
     return keras.Model(inputs, model(inputs))
+
+
+def _fix_open_dimensions(model: Any, example: tuple[int, ...] | None) -> Any:
+    """Return a functional model, or if its input has dimensions that are `None`, one that calls it on examples of this shape."""
+    inputs = get_named_inputs(model)
+    shapes = {name: tuple(tensor.shape[1:]) for name, tensor in inputs.items()}
+    name = next((name for name, shape in shapes.items() if None in shape), None)
+    if name is None:
+        return model
+    if example is None or len(inputs) > 1:
+        raise TaskInvalid(
+            f"the model's input {name} has the shape {shapes[name]}, and clients train on examples of one size: expected that size "
+            "in place of None"
+        )
+    if len(example) != len(shapes[name]) or any(
+        own not in (None, given) for own, given in zip(shapes[name], example, strict=True)
+    ):
+        raise TaskInvalid(
+            f"the model's input has the shape {shapes[name]}, and an example {example}: expected the same"
+        )
+    fixed = keras.Input(example)
+    known = keras.Model(fixed, model(split_into_inputs(model, fixed)))
+    if len(known.outputs) > 1:
+        known.output_names = model.output_names  # `compile` knows the outputs by these
+    return known
 
 
 def shapes_of(model: Any) -> ModelShapes:

@@ -51,6 +51,7 @@ from edgetrain.federated.fleet.software import (
     RUNS_ANY_MODEL,
     RUNS_LEARNERS,
     RUNS_ONNX,
+    SHAPES_NUMBERS,
     USER_AGENT,
 )
 from edgetrain.federated.fleet.tokens import new_token
@@ -371,6 +372,7 @@ def _describe_runtimes() -> dict[str, str]:
         | READS_TEXT
         | AVERAGES_BOXES
         | APPLIES_THRESHOLDS
+        | SHAPES_NUMBERS
         | kinds
         | (RUNS_ONNX if find_spec("onnxruntime") else {})
     )

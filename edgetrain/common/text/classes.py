@@ -102,13 +102,21 @@ class Classes:
         hint = " (classes are numbered from 0)" if past else ""
         if self._is_yes_first and _value(str(label)) in (0, 1):
             hint = f" (1 may mean {self._names[0]}, or class 1, which is {self._names[1]})"
-        return f"has label {shown}: expected {self.expected()}{hint}"
+        return f"has label {shown}: expected {self.expected()}{hint}{advise_on_fraction(label)}"
 
     def _counted(self, label: object) -> int | None:
         if not isinstance(label, int | float):
             return None
         most = len(self._names) - 1 if self._names else np.iinfo(np.int32).max
         return int(label) if 0 <= label <= most and label == int(label) else None
+
+
+def advise_on_fraction(label: object) -> str:
+    """Return the end of a refusal of a label that lies between 0 and 1, which says how such labels are learned; otherwise nothing."""
+    value = _value(str(label))
+    if value is None or not 0 < value < 1:
+        return ""
+    return '; labels between 0 and 1 need kind = "regression", and a model that ends in a sigmoid or a softmax'
 
 
 def note_other_classes(counts: Mapping[str, int], remarks: Remarks, what: str = "examples") -> None:

@@ -17,6 +17,7 @@ from edgetrain.federated.fleet.software import (
     RUNS_ANY_MODEL,
     RUNS_LEARNERS,
     RUNS_ONNX,
+    SHAPES_NUMBERS,
     has_headers,
 )
 
@@ -29,6 +30,7 @@ LACKS: Mapping[Lack | None, str] = {
     "learners": "has trees or another learner, which {} does not know",
     "average_boxes": "averages overlapping boxes, which {} cannot do",
     "thresholds": "decides its classes by thresholds, which {} cannot do",
+    "shaped_numbers": "predicts numbers for each step or pixel, which {} cannot do",
 }
 
 
@@ -90,6 +92,7 @@ def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack
         "text_columns": (rollout.text_models, READS_TEXT),
         "average_boxes": (rollout.averaging_models, AVERAGES_BOXES),
         "thresholds": (rollout.threshold_models, APPLIES_THRESHOLDS),
+        "shaped_numbers": (rollout.shaped_models, SHAPES_NUMBERS),
     }
     for lack, (versions, wanted) in needs.items():
         if version in (versions or ()) and not has_headers(headers, wanted):

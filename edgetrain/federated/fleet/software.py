@@ -19,6 +19,8 @@ READS_TEXT: Final = {"X-Columns": "text"}
 AVERAGES_BOXES: Final = {"X-Boxes": "averaged"}
 #: The header of a device that decides classes by a version's thresholds.
 APPLIES_THRESHOLDS: Final = {"X-Decisions": "thresholds"}
+#: The header of a device that answers with numbers for each step or pixel.
+SHAPES_NUMBERS: Final = {"X-Numbers": "shaped"}
 #: The header in which a device lists the kinds of input that it reads, with commas.
 INPUT_KINDS: Final = "X-Inputs"
 #: A version has the characters of PEP 440. Other products may follow it.

@@ -52,6 +52,8 @@ TRAIN_METRICS: Final = "train_metrics"
 DICE: Final = "dice"
 #: The task has a column of free text.
 TEXT_COLUMNS: Final = "text_columns"
+#: The labels are numbers for each step or pixel.
+SHAPED_NUMBERS: Final = "shaped_numbers"
 #: The client decides classes by `thresholds`. Only measuring needs that, so others still train.
 THRESHOLDS: Final = "thresholds"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
@@ -70,6 +72,7 @@ FEATURES: Final = frozenset(
         TREES_2,
         DICE,
         TEXT_COLUMNS,
+        SHAPED_NUMBERS,
         THRESHOLDS,
         AVERAGE_BOXES,
         ROUNDED_FEATURES,
@@ -111,6 +114,7 @@ def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
     needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
     needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
     needed[TEXT_COLUMNS] = spec.text_inputs > 0
+    needed[SHAPED_NUMBERS] = spec.has_shaped_numbers
     needed[THRESHOLDS] = spec.thresholds is not None
     needed[ROUNDED_FEATURES] = spec.has_rounded_features
     needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.classes import Classes, advise_on_fraction
 from edgetrain.contracts import Kind
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.arrays.files import ArrayInvalid, open_npz
@@ -63,7 +63,8 @@ def checked_examples(
     """Convert examples into a program's format, `x` [n, *shape] and `y` [n]. Without `labels`, any whole number from 0 is a class.
 
     `x` may have flat rows of numbers, or additional axes of length 1; `y` may have names, be a column, or have a column for each class. If
-    several labels or numbers are learned, `y` is [n, labels]; if each step of an example has a class, it is [n, *steps].
+    several labels or numbers are learned, `y` is [n, labels]; if each step of an example has a class, it is [n, *steps], and
+    if it has numbers, [n, *steps, labels].
 
     Raises:
         DataFileInvalid: the message names both shapes, or the first wrong sample, counted from 0, and what was expected.
@@ -73,7 +74,7 @@ def checked_examples(
     if kind == "multilabel":
         return values, several_labels(where, y, labels)
     if kind == "regression":
-        return values, numbers(where, y, labels)
+        return values, numbers(where, y, labels, steps)
     return values, classes_of_steps(where, y, labels, steps) if steps else _classes(where, y, labels)
 
 
@@ -174,6 +175,8 @@ def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
         if labels and not isinstance(label, str):  # numbers in an array are never names
             from_one = " (classes are numbered from 0)" if label == len(labels) else ""
             refusal = f"has label {label}: expected 0 to {len(labels) - 1}{from_one}"
+            if 0 < label < len(labels) - 1:
+                refusal = f"has label {label:g}: expected a whole number{advise_on_fraction(label)}"
         raise DataFileInvalid(f"{where}, sample {wrong} {refusal}")
     return numbers.astype(np.int32)
 
@@ -204,8 +207,8 @@ def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     ones = (y == 1) if y.dtype.kind != "b" else y
     wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))
     if len(wrong):
-        raise DataFileInvalid(
-            f"{where}, sample {wrong[0]}: y is {y[wrong[0]].tolist()}: expected a single 1 among zeros"
-        )
+        row = y[wrong[0]].tolist()
+        advice = max(map(advise_on_fraction, row))
+        raise DataFileInvalid(f"{where}, sample {wrong[0]}: y is {row}: expected a single 1 among zeros{advice}")
     classes: IntArray = ones.argmax(axis=1).astype(np.int32)
     return classes

@@ -6,7 +6,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.common.array_types import Array
-from edgetrain.common.text.classes import Classes
+from edgetrain.common.text.classes import Classes, advise_on_fraction
 from edgetrain.errors import DataFileInvalid
 
 
@@ -20,25 +20,26 @@ def several_labels(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np
     wrong = np.argwhere((columns != 0) & (columns != 1))
     if len(wrong):
         sample, label = wrong[0]
+        value = columns[sample, label]
         raise DataFileInvalid(
-            f"{where}, sample {sample}: {names[label]} is {columns[sample, label]:g}: expected 0 or 1"
+            f"{where}, sample {sample}: {names[label]} is {value:g}: expected 0 or 1{advise_on_fraction(value)}"
         )
     return columns.astype(np.int32)
 
 
-def numbers(where: str, y: Array, names: Sequence[str]) -> npt.NDArray[np.float32]:
-    """Return a column for each learned number.
+def numbers(where: str, y: Array, names: Sequence[str], steps: tuple[int, ...] = ()) -> npt.NDArray[np.float32]:
+    """Return the learned numbers, [examples, *steps, names].
 
     Raises:
-        DataFileInvalid: there is another number of columns, or a number is not finite.
+        DataFileInvalid: they have another shape, or a number is not finite.
     """
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
-        columns = _columns(where, y, names).astype(np.float32)
+        columns = _columns(where, y, names, steps).astype(np.float32)
     wrong = np.argwhere(~np.isfinite(columns))
     if len(wrong):
-        sample, name = wrong[0]
+        sample, *_, name = wrong[0]
         raise DataFileInvalid(
-            f"{where}, sample {sample}: {names[name]} is {columns[sample, name]}: expected a finite number"
+            f"{where}, sample {sample}: {names[name]} is {columns[tuple(wrong[0])]}: expected a finite number"
         )
     return columns
 
@@ -55,6 +56,11 @@ def classes_of_steps(where: str, y: Array, names: Sequence[str], shape: tuple[in
         ones = y.astype(bool)
         if ((y == 0) | (y == 1)).all() and (ones.sum(-1) == 1).all():
             return np.asarray(ones.argmax(-1), np.int32)
+    if y.shape == (len(y), *shape, 1):
+        y = y[..., 0]
+    if y.shape == (len(y), *shape, len(names)) and y.dtype.kind == "f":
+        advice = advise_on_fraction(y[(y != 0) & (y != 1)].max(initial=0))
+        raise DataFileInvalid(f"{where}: y has a column for each class: expected a single 1 in each step{advice}")
     if y.shape != (len(y), *shape):
         raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected {[len(y), *shape]}, a class each")
     written = np.char.decode(y, "utf-8", "replace") if y.dtype.kind == "S" else y
@@ -67,13 +73,13 @@ def classes_of_steps(where: str, y: Array, names: Sequence[str], shape: tuple[in
     return numbers_found.reshape(y.shape).astype(np.int32)
 
 
-def _columns(where: str, y: Array, names: Sequence[str]) -> Array:
-    """Return `y` with a column for each name. A single column may be given as a vector."""
+def _columns(where: str, y: Array, names: Sequence[str], steps: tuple[int, ...] = ()) -> Array:
+    """Return `y` with a last axis that has a column for each name. For a single column, that axis may be missing."""
     if y.dtype.kind not in "fiub":
         raise DataFileInvalid(f"{where}: y is {y.dtype}: expected numbers")
-    columns = y.reshape(-1, 1) if y.ndim == 1 else y
-    if columns.shape != (len(y), len(names)):
-        raise DataFileInvalid(
-            f"{where}: y has the shape {list(y.shape)}: expected {[len(y), len(names)]}, a column for each of {', '.join(names[:10])}"
-        )
+    columns = y[..., np.newaxis] if y.shape[1:] == steps else y
+    wanted = (len(y), *steps, len(names))
+    if columns.shape != wanted:
+        meaning = "as the model's output" if steps else f"a column for each of {', '.join(names[:10])}"
+        raise DataFileInvalid(f"{where}: y has the shape {list(y.shape)}: expected {list(wanted)}, {meaning}")
     return columns

@@ -92,7 +92,7 @@ class Answers:
             return [{"objects": [_format_detection(labels, one) for one in found]} for found in self.detections]
         if kind == "regression":
             shortest = self.values.astype(np.float32).astype(str).astype(np.float64)
-            return [{"values": dict(zip(labels, row, strict=True))} for row in shortest.tolist()]
+            return [{"values": dict(zip(labels, row, strict=True))} for row in np.moveaxis(shortest, -1, 1).tolist()]
         by_label = np.moveaxis(self.values.round(PROBABILITY_DECIMALS), -1, 1).tolist()
         if kind == "multilabel":
             field, chosen = (

@@ -97,7 +97,8 @@ def measure_answers(answers: Answers) -> tuple[list[Quantity], Array]:
     values, labels, kind = answers.values, answers.labels, answers.interface.kind
     first, best = labels[: limits.MAX_COUNTED_LABELS], answers.decide()
     if kind == "regression":
-        return [Quantity("answer", label) for label in first], values[:, : len(first)]
+        means = values.reshape(len(values), -1, len(labels)).mean(1)  # over the steps
+        return [Quantity("answer", label) for label in first], means[:, : len(first)]
     if answers.detections is not None:
         objects = np.array([*map(len, answers.detections)])
         quantities = [Quantity("answer", "", (NONE, *labels)), Quantity("answer", "objects")]

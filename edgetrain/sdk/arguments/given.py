@@ -32,6 +32,7 @@ class Given:
     thresholds: Any = None
     learner: Any = None
     input_kind: Any = None
+    program_batch: int | None = None
     example: tuple[int, ...] | None = None
     #: The value of `label_column`, if that is a list.
     label_columns: tuple[str, ...] = ()

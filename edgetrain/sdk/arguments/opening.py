@@ -41,7 +41,7 @@ from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.partition import Split
 
 #: The arguments that complete a Keras model.
-OF_MODELS: Final = ("name", "labels", "kind", "class_weight", "thresholds", "learner", "input_kind")
+OF_MODELS: Final = ("name", "labels", "kind", "class_weight", "thresholds", "learner", "input_kind", "program_batch")
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 import inspect
 import os
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -18,10 +19,11 @@ from edgetrain.datasets.tables.frames import (
 )
 from edgetrain.errors import TaskNotFound, UsageError
 from edgetrain.inputs.base import InputSettings
-from edgetrain.sdk.arguments.given import RIGHT_DATA, Given
+from edgetrain.sdk.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.sdk.session import format_task_argument
-from edgetrain.tasks.base import Task
+from edgetrain.tasks.base import COMPILE, Task
 from edgetrain.tasks.files.loading import task_of_model
+from edgetrain.tasks.files.model_file import ShortTask
 from edgetrain.tasks.registry import check_name_is_free, choose_new_task_file, get_task_lazily
 
 #: The name of the task of a Keras model in a simulation.
@@ -86,7 +88,8 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         elif labels is None and given.label_columns:
             labels = given.label_columns
     with shown(given.note, name, is_continued=True):
-        return task_of_model(
+        make_task = partial(
+            task_of_model,
             model,
             name,
             example,
@@ -96,8 +99,40 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             thresholds=given.thresholds,
             learner=given.learner,
             input_kind=given.input_kind,
+            program_batch=given.program_batch,
             task_origin=origin,
         )
+        task = make_task()
+        if clients and given.kind is None and given.learner is None and _has_soft_labels(task, ys):
+            return make_task(kind="regression", loss=_choose_loss_for_soft_labels(task, given))
+        return task
+
+
+def _has_soft_labels(task: Task, ys: Sequence[Any]) -> bool:
+    """Return whether a model with one output is meant for classes, and gets numbers from 0 to 1 of which some are neither."""
+    if task.kind == "regression" or not isinstance(task, ShortTask) or task.shapes.outputs:
+        return False
+    if not all(y.dtype.kind in "fiub" and ((y >= 0) & (y <= 1)).all() for y in ys):
+        return False
+    return any(((y > 0) & (y < 1)).any() for y in ys)
+
+
+def _choose_loss_for_soft_labels(task: Task, given: Given) -> str | None:
+    """Return the cross-entropy that suits a model's last activation, or None if the model is compiled with a loss.
+
+    Raises:
+        UsageError: the model returns logits, or an argument is only for classes.
+    """
+    refuse(given, ("class_weight", "thresholds"), "labels between 0 and 1, which are learned as numbers")
+    ending = task.shapes.ending if isinstance(task, ShortTask) else None
+    if ending is None:
+        raise UsageError(
+            "some labels lie between 0 and 1, and the model returns logits: expected a final sigmoid or softmax, and a loss "
+            "without from_logits"
+        )
+    if task.origins.get("loss") == COMPILE:
+        return None
+    return "binary_crossentropy" if ending == "sigmoid" else "categorical_crossentropy"
 
 
 def _example_shape(client: str, part: Sequence[Any]) -> tuple[int, ...]:

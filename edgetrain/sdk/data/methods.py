@@ -49,6 +49,7 @@ class DataMethods:
         thresholds: Mapping[Any, float] | None = None,
         learner: "Linear | None" = None,
         input_kind: "InputSettings | None" = None,
+        program_batch: int | None = None,
         label_column: str | Sequence[str] | None = None,
         client_column: str | None = None,
         text_column: Sequence[str] | str | None = None,

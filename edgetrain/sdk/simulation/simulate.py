@@ -103,6 +103,7 @@ def simulate(
     thresholds: Mapping[Any, float] | None = None,
     learner: Linear | None = None,
     input_kind: InputSettings | None = None,
+    program_batch: int | None = None,
     label_column: str | Sequence[str] | None = None,
     client_column: str | None = None,
     text_column: Sequence[str] | str | None = None,
@@ -144,6 +145,7 @@ def simulate(
         thresholds: The probability from which each of a Keras model's classes is predicted, such as `{"fails": 0.04}`.
         learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
+        program_batch: How many examples a Keras model computes at once. Default: 20. With `BatchNormalization`, set it to `batch_size`.
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
         client_column: A table's column with the client of each row.
         text_column: For a new task: a table's columns of free text, whose words are hashed into inputs.

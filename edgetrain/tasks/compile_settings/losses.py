@@ -11,7 +11,7 @@ from edgetrain.contracts import Kind
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.compile_settings.outputs import Outputs, Term, WeightedSum
 from edgetrain.tasks.keras_internals import compiled_with, wrapped_arguments
-from edgetrain.tasks.kinds import LOSSES, OF_LOGITS, loss_named
+from edgetrain.tasks.kinds import CLASSES, LOSSES, OF_LOGITS, loss_named
 
 #: Reductions that are the mean over a batch.
 MEANS: Final = ("sum_over_batch_size", "mean", "auto")
@@ -60,7 +60,11 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
             f"the model is compiled with {sparse} for one of several outputs: expected categorical_crossentropy, and a column of labels "
             "for each class"
         )
-    if name and len(outputs.names) == 1 and weight == 1 and _has_defaults(first) and not (ending and name in OF_LOGITS):
+    # A named loss for classes takes logits, but a regression's output keeps its final activation.
+    needs_ending = (
+        ending and name and (name in OF_LOGITS or (outputs.kind == "regression" and LOSSES[name] != "regression"))
+    )
+    if name and len(outputs.names) == 1 and weight == 1 and _has_defaults(first) and not needs_ending:
         of_probabilities = LOSSES[name] != "regression" and name not in OF_LOGITS
         return CompiledLoss(name, outputs, of_probabilities and not _config(first).get("from_logits"))
     terms = [
@@ -68,6 +72,17 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
         for at, (loss, weight) in losses.items()
     ]
     return CompiledLoss(WeightedSum("the compiled loss", outputs, terms), outputs)
+
+
+def apply_to_probabilities(name: str) -> Any:
+    """Return the loss of this name for a regression whose model ends in a sigmoid or a softmax.
+
+    A cross-entropy becomes Keras's object, because under its name it would take the probabilities for logits.
+    """
+    known = loss_named(name)
+    if known == CLASSES:
+        return keras.losses.CategoricalCrossentropy()
+    return keras.losses.BinaryCrossentropy() if known == "binary_crossentropy" else name
 
 
 def _checked(given: Any) -> Any:
@@ -114,6 +129,8 @@ def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
             'the model is compiled with a loss of your own, which does not show what the labels are: expected kind = "classification" or '
             'kind = "regression" as well'
         )
+    if kind == "multilabel" and size > 2 and len(outputs.shapes[0]) > 1 and ending == "sigmoid":
+        return "regression"  # such as the colours of each pixel
     return "classification" if kind == "multilabel" and size <= 2 else kind  # no, yes
 
 

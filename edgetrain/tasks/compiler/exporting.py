@@ -16,7 +16,7 @@ from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.normalizing import is_deep
 from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent
-from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
+from edgetrain.tasks.compiler.differentiating.refusals import lacking
 from edgetrain.tasks.compiler.differentiating.settings import for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.half_precision import is_program_of_0_5, shrink_file
@@ -46,7 +46,7 @@ def check_answer(model: Any, spec: TaskSpec) -> None:
     """Check that the model's output has a logit for each label, or a single one for two classes.
 
     Raises:
-        LayerNotSupported: it has not; the message names its last layer.
+        LayerNotSupported: it has not.
     """
     wanted = len(spec.labels) + (BOX_NUMBERS if spec.kind == "detection" else 0)
     size = model.output_shape[-1]
@@ -55,15 +55,15 @@ def check_answer(model: Any, spec: TaskSpec) -> None:
     if size != wanted:
         box = f", and {BOX_NUMBERS} for its box" if spec.kind == "detection" else ""
         labels = ", ".join(spec.labels[:10])
-        raise unusable(
-            model.layers[-1],
-            f"the model's output has size {size}: expected {wanted}, one for each label of the task ({labels}){box}",
+        raise LayerNotSupported(
+            f"the model's output has size {size}: expected {wanted}, one for each label of the task ({labels}){box}"
         )
     shape = spec.y[0].shape if spec.kind in ("multilabel", "regression") else (*spec.y[0].shape, wanted)
     if spec.kind != "detection" and model.output_shape[1:] != shape:
-        raise unusable(
-            model.layers[-1],
-            f"the model's output has the shape {list(model.output_shape[1:])}: expected {list(shape)}",
+        advice = '; several labels for each step need a final sigmoid, and kind = "regression"'
+        raise LayerNotSupported(
+            f"the model's output has the shape {list(model.output_shape[1:])}: expected {list(shape)}"
+            + (advice if spec.kind == "multilabel" else "")
         )
 
 

@@ -178,7 +178,7 @@ def _of_model(
     """Return the task's class: the file's `settings`, or else what the model was compiled with, or else what follows from its shapes."""
     import keras
 
-    from edgetrain.tasks.compile_settings.losses import compiled_loss
+    from edgetrain.tasks.compile_settings.losses import apply_to_probabilities, compiled_loss
     from edgetrain.tasks.compile_settings.settings import compiled_attributes, loss_attributes, outputs_of
     from edgetrain.tasks.copies import copy_of
     from edgetrain.tasks.model_shapes import functional, shapes_of
@@ -191,6 +191,8 @@ def _of_model(
         model = defined if is_object else defined()
     known = functional(model, example)
     shapes, outputs = shapes_of(known), outputs_of(known)
+    if settings.get("kind") == "regression" and shapes.ending and isinstance(settings.get("loss"), str):
+        settings = {**settings, "loss": apply_to_probabilities(settings["loss"])}
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))
     of_loss = {} if compiled is None else loss_attributes(compiled)
     following = _following(shapes, {**of_loss, **settings})
@@ -245,4 +247,6 @@ def _following(shapes: ModelShapes, defined: Mapping[str, Any]) -> dict[str, Any
     attributes["labels"] = (NUMBER,) if learns == "regression" and answers == 1 else classes
     if steps and learns == "classification":
         attributes["y"] = (TensorSpec(name="y", shape=tuple(steps)),)
+    if steps and learns == "regression":
+        attributes["y"] = (TensorSpec(name="y", shape=shapes.answer),)
     return attributes

@@ -190,7 +190,10 @@ def _assess_examples(
     if spec.kind == "regression":
         width = answers.shape[-1]
         truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))
-        return _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
+        assessed = _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
+        if spec.steps and counted is None:  # a constant answer may differ between steps, as the mean image does
+            return assessed.model_copy(update={"baseline": assessed.baseline | _score_constant(labels)})
+        return assessed
     answered = answers_of(spec.kind, labels, answers, spec.thresholds)
     names = _name_columns(spec, answered.raw.shape[1])
     if spec.kind == "multilabel":
@@ -288,8 +291,7 @@ def _assess_numbers(
     return found.model_copy(
         update={
             "scores": {MAE: float(sizes.mean()), **found.scores},
-            # The best constant for absolute errors is the median.
-            "baseline": {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), **found.baseline},
+            "baseline": {**_score_constant(truth), **found.baseline},
             "intervals": intervals if known.examples > 1 else {},
             "worst": tuple(worst),
             "plotted": {
@@ -298,6 +300,11 @@ def _assess_numbers(
             },
         }
     )
+
+
+def _score_constant(truth: Array) -> dict[str, float]:
+    """Return the errors of the best answer that is the same for all examples: the median for absolute errors, or else the mean."""
+    return {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), RMSE: math.sqrt(truth.var(0).mean())}
 
 
 def _sample_answers(truth: Array, predicted: Array) -> PlottedAnswers:

@@ -47,6 +47,8 @@ def score_naive_answers(
     if not finite or labels.ndim > 2:  # examples, steps, numbers
         return {}
     truths = labels.reshape(len(labels), -1).T
+    if _is_autoencoder(spec, finite, truths):
+        return {}
     compared = choose_naive_metric(metric)
     best = [_choose_best(finite, truth, compared) for truth in truths]
     if len(truths) > 1:
@@ -59,6 +61,17 @@ def measure_errors(answers: Array, labels: Array) -> dict[str, float]:
     """Return the mean absolute and the root mean squared error."""
     errors = answers.astype(np.float64) - labels.reshape(answers.shape)
     return {MAE: float(np.abs(errors).mean()), RMSE: math.sqrt(np.mean(errors**2))}
+
+
+def _is_autoencoder(spec: TaskSpec, answers: Mapping[str, Array], truths: Array) -> bool:
+    """Return whether the labels are the inputs, by their columns' names or their values. Then copying is the aim, and no rival."""
+    if not 1 < len(truths) == len(answers):
+        return False
+    if answers.keys() == {f"the column {label}" for label in spec.labels}:
+        return True
+    return {one.astype(np.float32).tobytes() for one in answers.values()} == {
+        one.astype(np.float32).tobytes() for one in truths
+    }
 
 
 def _choose_best(answers: Mapping[str, Array], truth: Array, metric: str) -> str:

@@ -65,6 +65,8 @@ class Sample:
         self.labels, self.answers = tested.labels[kept], tested.answers[kept]
         #: The weight of a site's mean: its examples, or their steps that count.
         self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
+        if spec.has_shaped_numbers:
+            self.rows = self.labels.size // self.labels.shape[-1]
 
     @cached_property
     def classes(self) -> Answers:

@@ -272,6 +272,9 @@ def _mark_needs(
     deciding = {*((current and current.threshold_models) or ())}
     if new and spec and spec.thresholds:
         deciding.add(new.version)
+    shaped = {*((current and current.shaped_models) or ())}
+    if new and spec and spec.has_shaped_numbers:
+        shaped.add(new.version)
     ordered = {rollout.ordered.version, rollout.ordered.previous}
     kinds = {*((current and current.input_kinds) or ())}
     if new and spec and not (kind := find_kind(spec)).is_baseline:
@@ -284,6 +287,7 @@ def _mark_needs(
         "text_models": texts & ordered,
         "averaging_models": averaging & ordered,
         "threshold_models": deciding & ordered,
+        "shaped_models": shaped & ordered,
     }
     return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
 
