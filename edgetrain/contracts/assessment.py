@@ -117,7 +117,7 @@ class Timeline(PlottedAnswers):
 class AnswerResults(Contract):
     """A model's results on test examples, beside those of the constant answer. What sites or devices do not share is empty."""
 
-    metric: str = Field(description="The task's first metric, or `loss`.")
+    metric: str = Field(description="The score by which the task's models are compared.")
     examples: int = Field(ge=0)
     tested_by: TestedBy = "cloud"
     scores: dict[str, float] = Field(

@@ -15,9 +15,7 @@ class Baseline(Document):
     federated: dict[str, float] = Field(default_factory=dict, description="The run's metrics on the same examples.")
     examples: int = 0
     clients: tuple[str, ...] = Field(default=(), description="Their owners; empty for the run's whole test set.")
-    margin: float | None = Field(
-        default=None, description="Half the 95 % interval of the difference in the first metric."
-    )
+    margin: float | None = Field(default=None, description="Half the 95 % interval of the difference in the score.")
     outcome: Literal["better", "worse", "similar", "unclear"] | None = Field(
         default=None, description="Compared with the run. `unclear`: chance can explain the difference."
     )
@@ -29,7 +27,7 @@ class Baseline(Document):
     losing: int | None = Field(default=None, description="Clients that do better alone.")
     for_others: float | None = Field(
         default=None,
-        description="With folds of clients: the first metric of the clients' own models on each other's test examples.",
+        description="With folds of clients: the score of the clients' own models on each other's test examples.",
     )
 
 
@@ -47,7 +45,7 @@ class Advice(Document):
 class Baselines(Document):
     """A simulated run next to all data in one place, each client alone, and clients that took no part."""
 
-    metric: str = Field(description="The task's first metric, from which the conclusion follows.")
+    metric: str = Field(description="The task's score, from which the conclusion follows.")
     clients: int = Field(description="All clients that have training examples.")
     is_personal: bool = Field(description="Whether the run's figures are those of the clients' personal models.")
     pooled: Baseline

@@ -9,6 +9,8 @@ from edgetrain.contracts.base import Contract, Identifier, optional
 
 #: The name of the only tensor in a learner's update.
 SUMS: Final = "sums"
+#: Some of the rounds up to this one add no tree: they find scales and thresholds, or learn the linear part.
+LAST_ROUND_WITHOUT_TREE: Final = 8
 
 
 class LearnerSettings(Contract):

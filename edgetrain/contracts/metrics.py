@@ -1,6 +1,7 @@
 """Metrics by their names: the direction in which each gets better, and how its values are shown."""
 
-from collections.abc import Collection, Iterable, Sequence
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -104,6 +105,16 @@ ENDINGS: Final = {
     "_error": Metric("", is_error=True),
     "_loss": Metric("", is_error=True),
 }
+#: Words in the names of metrics that count only one kind of mistake, also of those that a task defines.
+ONE_SIDED: Final = re.compile(
+    r"(^|_)(precision|recall|sensitivity|specificity|(true|false)_(positives?|negatives?)|false_alarms?|miss_rate"
+    r"|[tf][pn]r?|[pn]pv)(_|$)"
+)
+#: Words that make such a metric a score, as in `average_precision` and `recall_at_precision`.
+TWO_SIDED: Final = re.compile(r"(^|_)(average_precision|at|auc|area|f1)(_|$)")
+TOP_K: Final = re.compile(r"(^|_)top_?(?P<k>k|\d+)(_|$)")
+#: Keras's default in `top_k_categorical_accuracy`.
+TOP: Final = 5
 
 
 def find_metric(name: str) -> Metric | None:
@@ -115,9 +126,41 @@ def find_metric(name: str) -> Metric | None:
     return None if kind is None else Metric(name.replace("_", " ").capitalize(), kind.is_error, kind.is_share)
 
 
-def main_metric(names: Iterable[str]) -> str:
-    """Return the metric by which models are compared: the task's first; the loss if it has no other."""
-    return next((name for name in names if name != "loss"), "loss")
+def is_score(name: str, *, value: float | None = None, classes: int | None = None) -> bool:
+    """Return whether a metric may decide between models, which it may not if a constant answer can make it perfect.
+
+    That holds for a top-k accuracy if the task has at most k `classes`. If either number is unknown, a perfect `value` counts as the sign.
+    """
+    if (top := TOP_K.search(name)) is None:
+        return ONE_SIDED.search(name) is None or TWO_SIDED.search(name) is not None
+    if classes and name in METRICS:
+        return classes > TOP
+    if classes and top["k"].isdigit():
+        return classes > int(top["k"])
+    return value != 1
+
+
+def choose_score(metrics: Iterable[str], classes: int | None = None) -> str:
+    """Return the metric that decides which model is better: the first that `is_score`, or else the loss (docs/adr/0053).
+
+    `metrics` are names in the task's order, or a mapping with their values. They may lack the loss.
+    """
+    values = metrics if isinstance(metrics, Mapping) else {}
+    own = (name for name in metrics if name != "loss" and name not in BASELINES)
+    return next((name for name in own if is_score(name, value=values.get(name), classes=classes)), "loss")
+
+
+def choose_shared_score(*results: Mapping[str, float]) -> str | None:
+    """Return the metric that decides between the results of several models. None: they have no score in common."""
+    shared = [name for name in results[0] if all(name in one for one in results)]
+    score = choose_score({name: min(one[name] for one in results) for name in shared})
+    return score if score in shared else None
+
+
+def main_metric(metrics: Collection[str], classes: int | None = None) -> str:
+    """Return the metric that is shown for measured results: their score, or the first metric if they have none."""
+    score = choose_score(metrics, classes)
+    return score if score in metrics else next(iter(metrics), score)
 
 
 def metric_of(name: str) -> Metric:

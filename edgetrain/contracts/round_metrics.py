@@ -1,6 +1,7 @@
 """The metrics of a round's model: `evaluated.json` from the cloud, and `reported.json` from sites or devices."""
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple, Self
 
 from pydantic import Field
 
@@ -12,6 +13,9 @@ from edgetrain.contracts.rounds import ClosedRound, ModelPointer, PricedFunction
 
 #: The most clients, and the most reasons, that a remark lists.
 MAX_LISTED: Final = 5
+#: The entries of a version's lineage with the score that has chosen its round, and with the patience that has stopped its run.
+CHOSEN_BY: Final = "chosen_by"
+STOPPED_BY_PATIENCE: Final = "stopped_by_patience"
 
 
 class ClientEvaluation(Contract):
@@ -54,11 +58,38 @@ class RoundCost(PricedFunctions):
 
 
 class BestRound(Contract):
-    """The round with the best `value` of the task's first metric on the validation examples."""
+    """The round with the best `value` of the task's score on the validation examples."""
 
     round: RoundNumber
     metric: str
     value: float
+    stalled_rounds: int | None = optional("With `patience`: for how many rounds the value has not improved.", ge=0)
+
+    def exhausts(self, patience: int | None) -> bool:
+        """Return whether a run with this patience has to stop."""
+        return patience is not None and (self.stalled_rounds or 0) >= patience
+
+
+class RoundChoice(NamedTuple):
+    """The `round` that a run has published after `rounds` rounds, as the best by `metric`. Earlier versions do not name that."""
+
+    round: int
+    rounds: int
+    metric: str | None
+    #: Set if it has stopped the run early.
+    patience: int | None = None
+
+    @classmethod
+    def from_lineage(cls, lineage: Mapping[str, Any], rounds: int) -> Self | None:
+        """Return the choice that has made a version, whose run has finished `rounds` rounds. None: it has published the last one."""
+        if lineage.get("keep") != "best":
+            return None
+        return cls(lineage["round"], rounds, lineage.get(CHOSEN_BY), lineage.get(STOPPED_BY_PATIENCE))
+
+    def to_lineage(self) -> dict[str, Any]:
+        """Return the entries of the version's lineage, besides its `round`."""
+        stop = {} if self.patience is None else {STOPPED_BY_PATIENCE: self.patience}
+        return {"keep": "best", CHOSEN_BY: self.metric, **stop}
 
 
 class EvaluatedRound(Contract):

@@ -206,6 +206,11 @@ class RunInput(Contract):
         exclude_if=lambda keep: keep == "last",
         description="The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round).",
     )
+    patience: int | None = optional(
+        "Stop after this many rounds without a better score on validation examples. `keep` is then `best`.",
+        ge=1,
+        le=limits.MAX_ROUNDS,
+    )
     promote: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
@@ -251,6 +256,8 @@ class RunInput(Contract):
         self._default("round_timeout_seconds", self.default_deadline)
         if self.privacy is not None:
             self._default("norm_statistics", "local")
+        if self.patience is not None:
+            self._default("keep", "best")
         is_uniform = self.privacy is not None or self.counts_clients_alike
         if is_uniform and "weighting" not in self.strategy.model_fields_set:
             object.__setattr__(self, "strategy", self.strategy.model_copy(update={"weighting": "uniform"}))
@@ -277,8 +284,8 @@ class RunInput(Contract):
 
     @property
     def may_end_early(self) -> bool:
-        """Return whether a target or a budget can end the run before its last round."""
-        return self.target is not None or self.budget_dollars is not None
+        """Return whether a target, a budget or its patience can end the run before its last round."""
+        return self.target is not None or self.budget_dollars is not None or self.patience is not None
 
     @property
     def counts_clients_alike(self) -> bool:

@@ -9,7 +9,7 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, op
 from edgetrain.contracts.client_sides import AUXILIARY, ONLY
 from edgetrain.contracts.columns import count_buckets
 from edgetrain.contracts.learners import SUMS, LearnerSpec
-from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, find_metric
+from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, choose_score, find_metric
 from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
 from edgetrain.contracts.privacy.uses import TaskOrigin
 from edgetrain.contracts.scaling import LabelScale
@@ -110,7 +110,7 @@ class TaskSpec(Contract):
     `statistics` names the weights that a model changes itself during training, such as moving means: hosts subtract their "gradient"
     without a learning rate, and a round averages them whatever its strategy. `constrained` names the weights with constraints, such as a
     maximum norm, which are applied after each step. `noise` is how many random numbers a step needs
-    (`edgetrain.models.runtime.signatures`). Reports and targets show the first of `metrics`. `frozen` is empty if the build made no
+    (`edgetrain.models.runtime.signatures`). One of `metrics` is the task's `score`. `frozen` is empty if the build made no
     template of a frozen model
     (`edgetrain.federated.templates`).
 
@@ -300,6 +300,11 @@ class TaskSpec(Contract):
     def rate_advice(self) -> str:
         """Return the end of a message about numbers that have grown too large; empty for a task without a learning rate."""
         return RATE_ADVICE if self.has_learning_rate else ""
+
+    @property
+    def score(self) -> str:
+        """Return the metric that decides which of two models is better."""
+        return choose_score(self.metrics, len(self.labels))
 
     @property
     def own_metrics(self) -> tuple[str, ...]:

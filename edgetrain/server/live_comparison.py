@@ -77,8 +77,8 @@ def measure_by_names(
         return measure_with(None)
     if test_spec.kind == "regression" and classes.added:
         raise NotComparable(f"it does not predict {listed(classes.added)}")
-    if test_spec.kind != "detection" and test_spec.own_metrics and test_spec.metrics[0] in test_spec.own_metrics:
-        raise NotComparable(f"the task's own metric {test_spec.metrics[0]} is defined for other classes")
+    if test_spec.kind != "detection" and test_spec.score in test_spec.own_metrics:
+        raise NotComparable(f"the task's own metric {test_spec.score} is defined for other classes")
     measured = measure_with(dict(zip(model_spec.labels, classes.places, strict=True)))
     return replace(measured, caveats=describe_unanswered(version, classes.added))
 

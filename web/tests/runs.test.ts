@@ -430,7 +430,7 @@ const CHOICES: Choices = {
     waitSeconds: 60,
   },
   ...{ privacy: "", epsilon: 8, clipNorm: 1, masked: false, promote: false, budget: null },
-  ...{ seed: null, client: {}, tunable: {}, carried: [] },
+  ...{ patience: null, seed: null, client: {}, tunable: {}, carried: [] },
 };
 const IMPORTED = { clients_per_round: 8, evaluation_clients: 0 };
 
@@ -466,6 +466,7 @@ test.each<[Partial<Choices>, object]>([
     { sites: ["north"], waitSeconds: null, masked: true },
     { sites: ["north"], secure_aggregation: true },
   ],
+  [{ patience: 3 }, { ...IMPORTED, patience: 3 }],
   [
     { name: "a", strategy: "fedadam", budget: 2 },
     { ...IMPORTED, run_id: "a", strategy: { name: "fedadam" }, budget_dollars: 2 },

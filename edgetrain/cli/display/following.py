@@ -249,7 +249,7 @@ def rounds_table(look: "RunProgress", *, lines: int | None = None) -> "Table":
 
 
 def columns_of(rounds: "Sequence[RoundDocument]") -> tuple[str, ...]:
-    """Return the headings of a table of finished rounds, with the name of the task's first metric if any round has one."""
+    """Return the headings of a table of finished rounds, with the name of the task's score if any round has one."""
     names = [score[0] for round_ in rounds if (score := score_of(round_))]
     return ("round", "trained", "refused", "examples", "loss", *names[:1], "seconds")
 
@@ -277,14 +277,22 @@ def cells_of(round_: "RoundDocument", columns: "Sequence[str]") -> tuple[str, ..
 
 
 def score_of(round_: "RoundDocument") -> tuple[str, float] | None:
-    """Return the task's first metric other than the loss, such as accuracy or mean absolute error."""
-    return next(((name, value) for name, value in round_.metrics.items() if name != "loss"), None)
+    """Return the task's score, such as accuracy or mean absolute error. If that is the loss, return its first metric."""
+    from edgetrain.contracts.metrics import main_metric
+
+    names = [name for name in round_.metrics if name != "loss"]
+    if not names:
+        return None
+    name = main_metric(names)
+    return name, round_.metrics[name]
 
 
 def personal_score(round_: "RoundDocument") -> tuple[str, float, float] | None:
-    """Return the first metric of a personalised round, with its means for the clients' own models and for the global one."""
+    """Return the score of a personalised round, with its means for the clients' own models and for the global one."""
+    from edgetrain.contracts.metrics import main_metric
+
     names = [name for name in round_.personal_metrics if name in round_.client_metrics]
-    name = next((name for name in names if name != "loss"), "loss" if names else None)
+    name = main_metric(names) if names else None
     return None if name is None else (name, round_.personal_metrics[name].mean, round_.client_metrics[name].mean)
 
 
@@ -338,7 +346,7 @@ def closing_words(document: "RunDocument") -> str:
         reached = target is not None and any(target.reached_by(round_.metrics) for round_ in document.rounds[-2:])
         has_budget = document.input.budget_dollars is not None
         why = "another round would exceed the budget" if has_budget and not reached else "target reached"
-        rounds += f" of {document.input.rounds} ({why})"
+        rounds += f" of {document.input.rounds} ({document.model.stopped_because or why})"
     deviation = document.rounds[-1].metrics_deviation if count else None
     scored = scores.listed(document.model.metrics or {}, deviation, document.model.client_means or ())
     if (verdict := document.model.verdict) is not None and (new := verdict.new_clients) is not None:

@@ -8,14 +8,14 @@ from edgetrain.common.text.figures import counted, format_metric, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import SHORT_METRICS, metric_of
 from edgetrain.contracts.assessment import LAST_VALUE, AnswerResults, Assessment
-from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
+from edgetrain.contracts.metrics import ACCURACIES, is_score, main_metric, noise_words
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 from edgetrain.models.evaluation.probabilities import write_thresholds_line
 
-#: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
+#: The metrics by which a model is compared with the constant answer if the task's score is not among them, in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
@@ -53,6 +53,8 @@ def _judge_by_r2(metrics: Mapping[str, float], result: str, unknown: str, remedy
 
 def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: str, *, is_private: bool) -> Verdict:
     """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
+    if metrics and not is_score(found.metric):  # an earlier release has stored the task's first metric
+        found = found.model_copy(update={"metric": main_metric(metrics)})
     known = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(update={"assessment": found})
     if found.new_clients is None:
         return known
@@ -72,12 +74,12 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
 
 
 def name_main_score(found: AnswerResults) -> str:
-    """Return the name of the score that stands for a model: its task's first metric, or else a usual one."""
+    """Return the name of the score that stands for a model: its task's own, or else a usual one."""
     return next(one for one in (name_first_metric(found), *STANDARD) if one in found.scores)
 
 
 def name_first_metric(found: AnswerResults) -> str:
-    """Return the name that the task's first metric would have among the `scores`."""
+    """Return the name that the task's score would have among the `scores`."""
     name = SHORT_METRICS.get(found.metric, found.metric)
     return "accuracy" if name in ACCURACIES else name
 

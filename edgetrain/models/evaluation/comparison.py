@@ -6,11 +6,12 @@ from typing import Final, NamedTuple
 from edgetrain.common.text.figures import format_apart, format_decimal, name_metric
 from edgetrain.common.text.names import listed
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
-from edgetrain.contracts.metrics import BASELINES, TEST_PART, main_metric
+from edgetrain.contracts.metrics import TEST_PART, choose_shared_score
 from edgetrain.contracts.probabilities import TEST_DATASET
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange, Verdict
 from edgetrain.models.evaluation.omissions import list_omission_advice
 from edgetrain.models.evaluation.onnx_checks import is_warning
+from edgetrain.models.evaluation.score_notes import ADD_SCORE, explain_score
 from edgetrain.models.evaluation.verdicts import append_caveats, is_private, read_quality_of, verdict_on
 
 Metrics = Mapping[str, float]
@@ -61,10 +62,12 @@ def decide_promotion(
 
     if (worse := worse_than_constant(dict(metrics))) is not None:
         return Decision(is_good_enough=False, why=worse)
-    score = f"{metric} is {format_decimal(metrics[metric])}"
+    score = f"{metric} is {format_decimal(metrics[metric])}" if metric in metrics else "no score was measured"
     if live is None:
         return Decision(is_good_enough=True, why=f"{score}, and there was no live version")
     named = "" if change is None else f". {change.summary.removesuffix('.')}"
+    if not isinstance(live_metrics, str) and not (metric in metrics and metric in live_metrics):
+        live_metrics = explain_missing_score(metrics, live_metrics)
     if isinstance(live_metrics, str):
         why = f"{score}; version {live.version} cannot be compared, because {live_metrics}{named}"
         return Decision(is_good_enough=False, why=why, needs_person=True)
@@ -74,7 +77,8 @@ def decide_promotion(
     if margin:
         most = f"{100 * margin:g} %" if metric_of(metric).is_error else f"{margin:g}"
         result = f"{'within' if is_good_enough else 'below'} the margin of {most}"
-    doubts = "".join(f". {caveat.removesuffix('.')}" for caveat in caveats)
+    remarks = filter(None, (explain_score(metric, metrics), *caveats))
+    doubts = "".join(f". {remark.removesuffix('.')}" for remark in remarks)
     why = f"{score}, compared with {format_decimal(old)} for version {live.version}: {result}{doubts}{named}"
     if is_good_enough and not allows_change(change, is_accepted=is_accepted):
         return Decision(
@@ -136,18 +140,17 @@ def compare_metrics(
     remedy: str = REMEDY,
     caveats: Sequence[str] = (),
 ) -> Comparison:
-    """Compare a version with another one by the first of its metrics that both have; by the loss if they share no other."""
-    shared = [name for name in metrics if name in other_metrics and name not in BASELINES]
-    if not shared:
-        why = "they have no metric in common"
+    """Compare a version with another one by the first score that both have; by the loss if they share no other."""
+    metric = choose_shared_score(metrics, other_metrics)
+    if metric is None:
+        cause = explain_missing_score(metrics, other_metrics)
         if not (metrics and other_metrics):
-            why = f"version {other if metrics else version} was never measured"
+            cause = f"version {other if metrics else version} was never measured"
         return Comparison(
             version=version,
             other_version=other,
-            summary=f"Version {version} cannot be compared with version {other}: {why}.",
+            summary=f"Version {version} cannot be compared with version {other}: {cause}.",
         )
-    metric = main_metric(shared)
     value, other_value = metrics[metric], other_metrics[metric]
     worse, (shown, other_shown) = is_worse(metric, value, other_value), format_apart(metric, value, other_value)
     relation = "worse than" if worse else "better than" if is_worse(metric, other_value, value) else "as good as"
@@ -155,6 +158,8 @@ def compare_metrics(
     summary = f"Version {version} is {scores} on the same test examples."
     if not is_same_data:
         summary = f"Version {version} seems {scores}. They may have been measured on different examples{remedy}."
+    if (why := explain_score(metric, [name for name in metrics if name in other_metrics])) is not None:
+        summary = f"{summary} {why}"
     return Comparison(
         version=version,
         other_version=other,
@@ -165,6 +170,13 @@ def compare_metrics(
         is_worse=worse,
         summary=" ".join([summary, *dict.fromkeys(caveats)]),
     )
+
+
+def explain_missing_score(metrics: Metrics, other_metrics: Metrics) -> str:
+    """Return why `choose_shared_score` finds no score in two results. The text can follow "because"."""
+    if metrics.keys().isdisjoint(other_metrics):
+        return "they have no metric in common"
+    return f"none of the metrics that both have is a score: {ADD_SCORE}"
 
 
 def warn_beside_verdict(manifest: Manifest) -> str | None:

@@ -8,10 +8,11 @@ from edgetrain.common.text.figures import format_metric, name_metric
 from edgetrain.contracts import Manifest, MetricSpread, ScoredModel, metric_of
 from edgetrain.contracts.assessment import ASSESSMENT, Assessment, PublishedResult
 from edgetrain.contracts.learners import Trees
-from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
+from edgetrain.contracts.metrics import METRICS_DEVIATION, is_score, main_metric
 from edgetrain.contracts.probabilities import MEASURED_IN, TASK_THRESHOLDS, THRESHOLDS, WEIGHTS_OF
 from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
 from edgetrain.models.evaluation.detectors import judge_detector
@@ -25,6 +26,7 @@ from edgetrain.models.evaluation.probabilities import (
     list_threshold_remarks,
     warn_of_miscalibration,
 )
+from edgetrain.models.evaluation.score_notes import describe_choice, explain_score
 from edgetrain.models.evaluation.stronger_model import suggest_stronger_model
 
 #: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
@@ -79,6 +81,9 @@ def verdict_of(
     remarks = (*list_omission_remarks(quality, task, is_noisy=deviation is not None), *verdict.remarks)
     if verdict.assessment is not None:
         thresholds = verdict.assessment.thresholds
+    score = main_metric(metrics) if verdict.assessment is None else verdict.assessment.metric
+    if (why := explain_score(score, metrics)) is not None:
+        remarks += (why,)
     remarks += list_threshold_remarks(thresholds or {}, verdict.assessment)
     verdict = verdict.model_copy(update={"remarks": remarks})
     if quality is None:
@@ -172,36 +177,33 @@ def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -
     return gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= other <= interval[1]
 
 
-def name_best_round(number: int, rounds: int) -> str:
-    """Return the remark on a run that has published its best round."""
-    return f"This is round {number} of {rounds}, the best on the validation examples."
-
-
 def add_history(
     verdict: Verdict | None,
     history: Sequence[Mapping[str, float]],
     spread: Mapping[str, MetricSpread],
     *,
     may_keep_best: bool,
-    later_rounds: int | None = None,
+    choice: RoundChoice | None = None,
     has_learner: bool = False,
     is_private: bool = False,
 ) -> Verdict | None:
     """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
 
     `history` has the metrics of the rounds from the first to the published one, and `spread` that one's metrics over the clients.
-    `later_rounds` is set if validation examples have chosen the published round, and counts the rounds after it.
+    `choice` is set if validation examples have chosen the published round.
     """
     if verdict is None or not history or not history[-1]:
         return verdict
-    metric, remarks = main_metric(history[-1]), [*verdict.remarks]
+    metric = main_metric(history[-1]) if verdict.assessment is None else verdict.assessment.metric
+    remarks = [*verdict.remarks]
     if (among := spread.get(metric)) is not None and among.clients > 1:
         remarks.append(
             f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
         )
-    if later_rounds is not None:
-        chosen = name_best_round(len(history), len(history) + later_rounds)
-        return verdict.model_copy(update={"remarks": (*remarks, chosen)})
+    if choice is not None:
+        return verdict.model_copy(update={"remarks": (*remarks, *describe_choice(choice))})
+    if metric not in history[-1] or not is_score(metric):
+        return verdict.model_copy(update={"remarks": tuple(remarks)})
     facts, last = metric_of(metric), history[-1][metric]
     _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
     best = history[number - 1][metric]

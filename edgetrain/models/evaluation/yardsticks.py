@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain.contracts import DataIndex
 from edgetrain.contracts.assessment import Assessment, ClassCounts
-from edgetrain.contracts.metrics import BASELINES, main_metric, metric_of
+from edgetrain.contracts.metrics import BASELINES, choose_shared_score, metric_of
 from edgetrain.contracts.quality import BoxCounts
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.yardsticks import FoundExamples, ReleaseTerms, TrainingData, Yardstick
@@ -54,9 +54,8 @@ def shorten(yardstick: Yardstick) -> Yardstick:
 
 
 def find_shared_metric(new: Yardstick, old: Yardstick) -> str | None:
-    """Return the metric by which two yardsticks are compared, if they have one in common."""
-    shared = [name for name in new.metrics if name in old.metrics]
-    return main_metric(shared) if shared else None
+    """Return the score by which two yardsticks are compared, if they have one in common."""
+    return choose_shared_score(new.metrics, old.metrics)
 
 
 def raise_yardstick(terms: ReleaseTerms, new: Yardstick) -> Yardstick:

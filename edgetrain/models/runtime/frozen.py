@@ -22,7 +22,7 @@ from edgetrain.models.runtime import row_batches
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.models.runtime.metrics.assessing import assess_answers
-from edgetrain.models.runtime.metrics.evaluation import Measure, scores_of
+from edgetrain.models.runtime.metrics.evaluation import Measure, compute_loss, scores_of
 from edgetrain.models.runtime.metrics.other_classes import move_answers, reduce_to_two
 from edgetrain.models.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.models.runtime.training_program import TrainingProgram
@@ -140,11 +140,13 @@ def measure_answers(
             spec = spec.model_copy(update={"labels": (*spec.labels, *further)})
             spec = spec.with_thresholds(move_thresholds(spec.thresholds, places, len(spec.labels)))
         answers = answers[..., : len(spec.labels)]
+    scored_spec, scored = spec, answers
     if is_binary and further:
-        of_two = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
-        metrics = scores_of(of_two, reduce_to_two(answers, y, spec.thresholds), y, own, counted)
-    else:
-        metrics = scores_of(spec, answers, y, own, counted)
+        scored_spec = spec.with_thresholds(spec.thresholds and spec.thresholds[:2])
+        scored = reduce_to_two(answers, y, spec.thresholds)
+    metrics = scores_of(scored_spec, scored, y, own, counted)
+    if spec.score == "loss" and (loss := compute_loss(spec.kind, spec.loss, scored[kept], y[kept])) is not None:
+        metrics = {"loss": loss, **metrics}
     by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept], spec.thresholds)
     return Measured(
         metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted, clients, owners, x)

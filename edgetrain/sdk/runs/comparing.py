@@ -112,7 +112,9 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
     if run.input.privacy is not None:  # any other run is a use without privacy itself
         federation.runs.put_once(keys.central_comparison(run_id), b"")
     begin = evaluate(pooled.program, pooled.initial, pooled.test.x, pooled.test.y)
-    federated = _summarise_federated_run(run, rounds, facts, _point(Point(0.0, 0.0, begin)), len(pooled.train.x))
+    federated = _summarise_federated_run(
+        run, rounds, facts, _point(Point(0.0, 0.0, begin), facts.spec.score), len(pooled.train.x)
+    )
     local = run.model_copy(update={"client": facts.spec.client}) if has_fedsgd or record.has_dp_sgd else run
     small = plain(local.client.batch_size, local.client.learning_rate)
     large = large_batch(small, settings.times, settings.warm_up_epochs, local.client.optimizer)
@@ -131,7 +133,7 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         clients=len(facts.data.clients),
         examples=len(pooled.train.x),
         test_examples=len(pooled.test.x),
-        metric=facts.spec.metrics[0],
+        metric=facts.spec.score,
         run_id=run_id,
         rounds=len(rounds),
         clients_per_round=run.input.clients_per_round,
@@ -158,7 +160,7 @@ def _summarise_federated_run(
     for round_ in rounds:
         trained += sum(examples_trained(update.num_examples, run.client) for update in round_.updates)
         seconds += round_.seconds
-        curve.append(_point(Point(trained / examples, seconds, round_.metrics)))
+        curve.append(_point(Point(trained / examples, seconds, round_.metrics), facts.spec.score))
     cost = cost_of(facts)
     return WayDocument(
         way="federated",
@@ -196,7 +198,7 @@ def _central(
     curve, error = [], None
     try:
         for point in points:
-            curve.append(_point(point))
+            curve.append(_point(point, pooled.program.spec.score))
             progress(way, point.epochs, epochs)
     except (TrainingFailed, ModelDiverged) as failure:
         error = f"{type(failure).__name__}: {failure}"
@@ -245,11 +247,11 @@ def _examples(bodies: Sequence[bytes], names: Sequence[str]) -> Examples:
     return Examples(x, dict(zip(names, y, strict=True)))
 
 
-def _point(point: Point) -> CurvePoint:
+def _point(point: Point, score: str) -> CurvePoint:
     return CurvePoint(
         epochs=round(point.epochs, 4),
         seconds=round(point.seconds, 3),
-        score=next((value for name, value in point.metrics.items() if name != "loss"), None),
+        score=point.metrics.get(score),
         loss=point.metrics["loss"],
     )
 

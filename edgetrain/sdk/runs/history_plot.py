@@ -9,7 +9,7 @@ import numpy.typing as npt
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from edgetrain.contracts.metrics import means_words
+from edgetrain.contracts.metrics import main_metric, means_words
 
 #: Rounds up to which each is marked with a dot.
 MARKED: Final = 30
@@ -27,8 +27,9 @@ class _Shown(Figure):
 def history_figure(
     history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str, means: Sequence[str] = ()
 ) -> Figure:
-    """Return a figure with the first of `metrics` that the history has, and with the losses. Some may be `means` over clients."""
-    panels = {name: {"test set": history[name]} for name in [name for name in metrics if name in history][:1]}
+    """Return a figure with the score among the `metrics` that the history has, and with the losses. Some may be `means` over clients."""
+    measured = [name for name in metrics if name in history]
+    panels = {name: {"test set": history[name]} for name in measured if name == main_metric(measured)}
     for name, lines in panels.items():
         of_clients = {
             "clients' own models": history.get(f"personal_{name}"),

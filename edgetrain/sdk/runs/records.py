@@ -15,11 +15,13 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.errors import EdgetrainError, RunFailed, RunNotFound, UsageError
 from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.federated.schedules import get_client_rate, get_server_rate
 from edgetrain.ids import is_id
+from edgetrain.models.evaluation.score_notes import describe_stop
 from edgetrain.models.evaluation.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import (
@@ -246,12 +248,13 @@ def _model(
     published = rounds[: manifest.lineage.get("round", len(rounds))]
     measured = read_quality(federation.runs, row.run_id, len(published))
     index = find_record(federation.data, run.index_key, DataIndex)
+    choice = RoundChoice.from_lineage(manifest.lineage, len(rounds))
     verdict = add_history(
         verdict_on(manifest, None if measured is None else measured.quality),
         [round_.metrics for round_ in published],
         published[-1].client_metrics if published else {},
         may_keep_best=index is not None and spec is not None and may_keep_best(run, index, spec),
-        later_rounds=len(rounds) - len(published) if run.input.keep == "best" else None,
+        choice=choice,
         has_learner=run.learner is not None,
         is_private=run.is_protected,
     )
@@ -259,6 +262,7 @@ def _model(
         task=row.task,
         version=row.model_version,
         round=len(published),
+        stopped_because=None if choice is None else describe_stop(choice),
         manifest_key=manifest_key,
         key=weights.key,
         sha256=weights.sha256,

@@ -249,7 +249,7 @@ class Result:
         )
 
     def plot(self, path: str | Path | None = None) -> "Figure":
-        """Draw the task's first metric and the losses by round. A notebook shows the returned figure.
+        """Draw the task's score and the losses by round. A notebook shows the returned figure.
 
         Args:
             path: A file to save it to, such as `rounds.png` or `rounds.svg`.

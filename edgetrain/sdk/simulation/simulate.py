@@ -19,7 +19,7 @@ from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import save_file, write_files
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, TaskSpec
 from edgetrain.contracts.learners import Linear
-from edgetrain.contracts.metrics import main_metric, metric_of
+from edgetrain.contracts.metrics import metric_of
 from edgetrain.contracts.results import add_caveats
 from edgetrain.datasets.options import DATA_OPTIONS
 from edgetrain.errors import UsageError
@@ -79,6 +79,7 @@ from edgetrain.server.validation.features import Draft
 from edgetrain.server.validation.inputs import check_named_clients
 from edgetrain.server.validation.run import CheckedRun, check_run
 from edgetrain.server.validation.unused import notes_on_unused
+from edgetrain.server.validation.validation import check_task_for_patience, refuse_choice_for_own_models
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.partition import Split
 from localcloud.system import allow_many_files
@@ -196,6 +197,8 @@ def simulate(
     check_named_clients(checked)  # a simulated task has no devices
     draft = Draft(checked, "simulation")
     check_combinations(draft)
+    if checked.local_layers or checked.strategy.name == "ditto":
+        refuse_choice_for_own_models(checked)
     for note in notes_on_unused(draft):
         reporter.note(note)
     if save is not None and folder is not None:
@@ -223,6 +226,7 @@ def simulate(
         chosen, source = stack.enter_context(open_simulation_inputs(given, reporter))
         wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
+        check_task_for_patience(checked, learner=chosen.learner, is_measured_by_clients=chosen.reads_own_data)
         built = build_first_program(chosen, source, model, reporter.note)  # before anything is written
         if claimed is not None and whole is not None:
             claimed.mark_unfinished()
@@ -369,9 +373,9 @@ def _note_result(result: Result, spec: TaskSpec, index: DataIndex, reporter: Rep
     for caveat in index.caveats if has_folds else index.list_caveats(None):
         if verdict is None or caveat not in verdict.summary:
             reporter.note(caveat)
-    if not spec.is_standalone or verdict is None or verdict.assessment is None:
+    if not spec.is_standalone or verdict is None or verdict.assessment is None or result.run.model.stopped_because:
         return
-    metric = main_metric(spec.metrics)
+    metric = spec.score
     earlier = rounds[len(rounds) * 4 // 5 - 1].metrics.get(metric)
     interval = verdict.assessment.intervals.get(metric)
     if interval and earlier is not None and all(metric_of(metric).worsening(earlier, end) > 0 for end in interval):

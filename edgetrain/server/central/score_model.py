@@ -66,7 +66,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
     change = find_change(stores.models.get, spec, live)
     decision = decide_promotion(
-        spec.metrics[0],
+        spec.score,
         metrics,
         live,
         of_live.obstacle or of_live.metrics,

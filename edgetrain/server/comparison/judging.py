@@ -7,10 +7,10 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.common.text.figures import format_decimal
 from edgetrain.contracts import TaskSpec
-from edgetrain.contracts.metrics import BASELINES, main_metric
+from edgetrain.contracts.metrics import choose_shared_score
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
-from edgetrain.models.evaluation.comparison import Decision, decide_promotion
+from edgetrain.models.evaluation.comparison import Decision, decide_promotion, explain_missing_score
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
 from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_on
@@ -66,9 +66,9 @@ def judge_pair(
 
 def _compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_accepted: bool | None) -> Decision:
     new, old = results.new, results.live
-    if not (shared := [name for name in new.metrics if name in old.metrics and name not in BASELINES]):
-        return _leave_to_person("they have no metric in common")
-    metric, live = main_metric(shared), None
+    if (metric := choose_shared_score(new.metrics, old.metrics)) is None:
+        return _leave_to_person(explain_missing_score(new.metrics, old.metrics))
+    live = None
     caveats = [f"Both were measured {WORDS[pair.place or 'cloud']}, with {new.examples:,} examples"]
     if pair.live_version is not None:
         live = read_manifest(stores.models, pair.new.task, pair.live_version)

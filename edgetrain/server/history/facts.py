@@ -16,6 +16,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.results import RunQuality
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.verdicts import add_history, verdict_of
 from edgetrain.server.history.rounds import RoundInProgress, RoundSummary
@@ -119,7 +120,7 @@ class RunFacts:
     #: Once its last round is measured.
     quality: RunQuality | None = None
     #: The round whose model is published, if validation examples have chosen it.
-    best_round: int | None = None
+    choice: RoundChoice | None = None
     tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
     #: See `EvaluatedRound`.
     importance: Mapping[str, float] | None = None
@@ -147,7 +148,8 @@ class RunFacts:
     @property
     def last(self) -> RoundFacts | None:
         """Return the last evaluated round, or the best one if the run has published that."""
-        return next((round_ for round_ in reversed(self.rounds[: self.best_round]) if round_.metrics), None)
+        rounds = self.rounds if self.choice is None else self.rounds[: self.choice.round]
+        return next((round_ for round_ in reversed(rounds) if round_.metrics), None)
 
     @property
     def client_means(self) -> tuple[str, ...]:
@@ -174,14 +176,13 @@ class RunFacts:
             task=self.record.task,
         )
         history = [round_.metrics for round_ in self.rounds[: last.number]]
-        later = None if self.best_round is None else len(self.rounds) - self.best_round
         can_choose = may_keep_best(self.record, self.data, self.spec)
         return add_history(
             verdict,
             history,
             last.spread,
             may_keep_best=can_choose,
-            later_rounds=later,
+            choice=self.choice,
             has_learner=bool(learner),
             is_private=is_private,
         )

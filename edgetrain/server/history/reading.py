@@ -29,7 +29,7 @@ from edgetrain.models.evaluation.evaluations import describe_run_evaluation
 from edgetrain.server.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.server.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from edgetrain.server.state.fleet.tickets import TicketStore
-from edgetrain.server.state.run_history import RunState, read_index_of, read_run_record
+from edgetrain.server.state.run_history import RunState, read_index_of, read_round_choice, read_run_record
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, read_digested, read_record
 
@@ -78,9 +78,8 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         if read.sealed is not None and record.input.privacy is None:
             tickets.add(read.sealed)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
-    spec, manifest, best = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE, None
-    if record.input.keep == "best" and row.status == "SUCCEEDED":
-        best = read_record(stores.runs, keys.evaluated_round(run_id, row.rounds_done), EvaluatedRound).best
+    spec, manifest = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE
+    best = read_round_choice(stores.runs, record, row) if row.status == "SUCCEEDED" else None
     published = len(rounds) if best is None else best.round
     kept = None
     if spec.is_standalone and row.rounds_done:
@@ -102,7 +101,7 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         head_sha256=_head(stores.runs, run_id, len(rounds)),
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
         quality=read_quality(stores.runs, run_id, EVALUATION_ROUND if record.input.is_evaluation else published),
-        best_round=None if best is None else best.round,
+        choice=best,
         importance=None if kept is None else kept.importance,
         evaluation=read_evaluation(stores.runs, record, spec),
     )

@@ -1,13 +1,16 @@
-"""Choose the round whose model is published when a run's input has `keep: best` (docs/adr/0053)."""
+"""Choose the round whose model is published when a run's input has `keep: best`, and count for its `patience` (docs/adr/0053)."""
 
 from collections.abc import Mapping
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.contracts import EvaluatedRound, RunRecord
-from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts import EvaluatedRound, RunRecord, RunRow
+from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE
+from edgetrain.contracts.metrics import choose_score, is_score
 from edgetrain.contracts.round_metrics import BestRound
+from edgetrain.errors import InvalidRunInput, TaskInvalid
 from edgetrain.models.evaluation.comparison import is_worse
+from edgetrain.models.evaluation.score_notes import ADD_SCORE
 from edgetrain.storage.base import ObjectStore, read_record
 
 #: Without a validation set, the test set is split: odd rows choose the best round, and even rows give the reported metrics.
@@ -15,16 +18,53 @@ VALIDATION_HALF: Final = slice(1, None, 2)
 TEST_HALF: Final = slice(0, None, 2)
 
 
-def choose_best_round(runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float]) -> BestRound:
-    """Return the best round up to round `number`, whose validation metrics are `validation`. In a tie, the later round wins."""
-    metric = main_metric(validation)
-    current = BestRound(round=number, metric=metric, value=validation[metric])
-    if number == 1:
-        return current
-    earlier = read_record(runs, keys.evaluated_round(run.run_id, number - 1), EvaluatedRound).best
-    if earlier is None or earlier.metric not in validation:
-        return current
-    return earlier if is_worse(earlier.metric, validation[earlier.metric], earlier.value) else current
+def choose_best_round(
+    runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float], classes: int
+) -> BestRound:
+    """Return the best round up to round `number`, whose validation metrics are `validation`.
+
+    In a tie, the later round wins, but it does not count as an improvement.
+
+    Raises:
+        TaskInvalid: no score is defined on the validation examples.
+    """
+    metric = choose_score(validation, classes)
+    if metric not in validation:
+        raise TaskInvalid(f"round {number} has neither a score nor a loss on the validation examples: {ADD_SCORE}")
+    best = BestRound(round=number, metric=metric, value=validation[metric])
+    stalled_rounds = 0
+    earlier = None if number == 1 else _read_best_round(runs, run, number - 1)
+    # A run that an earlier release has begun may have chosen by a metric that is no score. Its choice then starts anew.
+    if earlier is not None and earlier.metric in validation and is_score(earlier.metric, classes=classes):
+        value = validation[earlier.metric]
+        if is_worse(earlier.metric, value, earlier.value):
+            best = earlier
+        has_improved = is_worse(earlier.metric, earlier.value, value)
+        if not has_improved and number > _count_spared_rounds(run):
+            stalled_rounds = (earlier.stalled_rounds or 0) + 1
+    return best if run.input.patience is None else best.model_copy(update={"stalled_rounds": stalled_rounds})
+
+
+def _count_spared_rounds(run: RunRecord) -> int:
+    """Return how many of a run's first rounds never count against its patience."""
+    has_trees = run.learner is not None and run.learner.is_standalone
+    return LAST_ROUND_WITHOUT_TREE if has_trees else 0
+
+
+def _read_best_round(runs: ObjectStore, run: RunRecord, number: int) -> BestRound | None:
+    return read_record(runs, keys.evaluated_round(run.run_id, number), EvaluatedRound).best
+
+
+def check_patience_left(runs: ObjectStore, run: RunRecord, row: RunRow) -> None:
+    """Raise `InvalidRunInput` if a run that has succeeded would not use further rounds, because its patience has run out."""
+    if run.input.patience is None or row.status != "SUCCEEDED":
+        return
+    best = _read_best_round(runs, run, row.rounds_done)
+    if best is not None and best.exhausts(run.input.patience):
+        raise InvalidRunInput(
+            f"rounds: run {run.run_id!r} has used up its patience of {run.input.patience} in round {row.rounds_done}, so it takes "
+            f"no more rounds: start a new run with --base-version {row.model_version}, or with a larger --patience"
+        )
 
 
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:

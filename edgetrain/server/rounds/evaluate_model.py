@@ -265,12 +265,8 @@ def _evaluate_round(
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     best = None
     if run.input.keep == "best":
-        best = choose_best_round(
-            stores.runs,
-            run,
-            number,
-            metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True),
-        )
+        validation = metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True)
+        best = choose_best_round(stores.runs, run, number, validation, len(program.spec.labels))
     may_be_published = _may_be_last_round(run, number) if best is None else best.round == number
     chosen = _choose_detector_thresholds(stores.data, program, run, index, model) if may_be_published else None
     min_score, doubt_score = chosen or (None, None)

@@ -10,7 +10,7 @@ from edgetrain.storage.base import read_record
 
 
 def find_run_position(stores: RoundStores, record: RunRecord, row: RunRow, now: float) -> RunPosition:
-    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target metric or its budget.
+    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target, its patience or its budget.
 
     A finished round that the run's row does not count yet is repeated, from its records.
     """
@@ -35,7 +35,9 @@ def _find_position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPo
         reached = record.input.target is not None and record.input.target.reached_by(
             last.metrics or _read_reported_metrics(stores, record, rounds_done - 1)
         )
-        more = not reached and (last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars))
+        has_stalled = last.best is not None and last.best.exhausts(record.input.patience)
+        is_affordable = last.cost is None or last.cost.leaves_room_in(record.input.budget_dollars)
+        more = is_affordable and not reached and not has_stalled
     return RunPosition(
         run_id=record.run_id,
         next_round=rounds_done + 1,

@@ -143,7 +143,7 @@ def _compare_in_cloud(
         both = {manifest.version: metrics, live.version: of_live.metrics}
         record_comparison(stores.models, run.task, MeasuredPair(metrics=both, caveats=caveats))
     return decide_promotion(
-        spec.metrics[0],
+        spec.score,
         manifest.metrics | metrics,
         live,
         of_live.obstacle or of_live.metrics,

@@ -41,7 +41,7 @@ from edgetrain.models.inference.made_up_inputs import make_self_test
 from edgetrain.server.rounds.best_round import read_kept_round
 from edgetrain.server.rounds.run_thresholds import read_base_thresholds
 from edgetrain.server.rounds.shared import Clock, RoundStores, read_spec, require_privacy
-from edgetrain.server.state.run_history import read_run_record
+from edgetrain.server.state.run_history import read_round_choice, read_run_record
 from edgetrain.server.state.threshold_versions import Measurement, publish_with_thresholds
 from edgetrain.storage.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 
@@ -73,6 +73,8 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     if run.trainer is not None and spec.kind == "detection":
         scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
     lineage = add_example_lineage(_build_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
+    if (choice := read_round_choice(stores.runs, run, row)) is not None:
+        lineage |= choice.to_lineage()
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     if run.trains_at_owners and TABLE_COLUMNS in spec.preprocessing:
@@ -255,7 +257,6 @@ def _build_lineage(
         **({} if run.learner is None else {"learner": run.method}),
         **scores,
         **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
-        **({"keep": run.input.keep} if run.input.keep == "best" else {}),
         **({TEST_PART: "half"} if run.divides_test_set else {}),
         **(quality.to_lineage() if quality else {}),
     }

@@ -17,6 +17,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.round_metrics import EvaluatedRound, RoundChoice
 from edgetrain.errors import InvalidRunInput, PermanentError, RunNotFound
 from edgetrain.server.state.state_table import StateTable
 from edgetrain.storage.base import ObjectStore, find_record, read_record
@@ -58,6 +59,17 @@ def settled(
         if row.status == "RUNNING" and row.execution_arn == ended:
             return RunState(row, execution.status, execution.error, execution.cause)
     return RunState(row, row.status, row.error, row.cause)
+
+
+def read_round_choice(runs: ObjectStore, run: RunRecord, row: RunRow) -> RoundChoice | None:
+    """Return how a run that has ended has chosen its round, or None if it publishes the last one."""
+    if run.input.keep != "best":
+        return None
+    best = read_record(runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound).best
+    if best is None:
+        return None
+    has_stopped = row.rounds_done < row.rounds and best.exhausts(run.input.patience)
+    return RoundChoice(best.round, row.rounds_done, best.metric, run.input.patience if has_stopped else None)
 
 
 def first_row(record: RunRecord) -> RunRow:

@@ -236,6 +236,22 @@ CONFLICTS: Final = (
     ),
     *(
         Conflict(
+            field_feature("patience"),
+            private,
+            "no epsilon covers the round in which it stops",
+            f"patience: expected none with {private.name.strip('`')}, whose epsilon would not cover the round in which the run stops; "
+            "choose --rounds in a simulation on public or made-up data",
+        )
+        for private in (PRIVACY, EXAMPLE_PRIVACY)
+    ),
+    Conflict(
+        field_feature("patience"),
+        Feature("`keep` `last`", lambda run: run.input.keep == "last"),
+        "a run with patience publishes its best round",
+        "keep is 'last': expected best, or nothing, with patience, which publishes the best round",
+    ),
+    *(
+        Conflict(
             Feature("`keep` `best`", lambda run: run.input.keep == "best"),
             private,
             "no epsilon covers the choice of a round",

@@ -56,7 +56,7 @@ from edgetrain.server.validation.site_needs import (
 from edgetrain.server.validation.task_defaults import choose_defaults
 from edgetrain.server.validation.thresholds import WITHOUT_MEASURING, resolve_run_thresholds
 from edgetrain.server.validation.trainers import check_trainer_settings
-from edgetrain.server.validation.validation import explain_missing_validation
+from edgetrain.server.validation.validation import check_validation, describe_score, refuse_choice_for_own_models
 from edgetrain.server.validation.workload import check_run_time, count_largest_client
 
 
@@ -150,8 +150,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         refuse_without_privacy(context.budget(wanted.task), **instead)
     check_metrics(wanted, index, spec)
     compared_at = check_promotion(context, wanted, index, spec, needs, rival)
-    if wanted.keep == "best" and (lack := explain_missing_validation(index, spec, is_simulated=context.is_simulated)):
-        raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
+    check_validation(wanted, index, spec, is_simulated=context.is_simulated)
     code = context.strategy_code(wanted)
     weights = _first_weights(context, wanted, index, program, spec, base)
     measured_as = None
@@ -167,10 +166,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     client = settings_of_run(wanted, spec, code)
     check_private_learning(wanted, spec, client)
     notes += describe_scaling(client, wanted.rounds)
-    if wanted.keep == "best" and client.is_personal:
-        raise InvalidRunInput(
-            "keep is 'best': expected last, because clients keep their own models only of the last round"
-        )
+    if client.is_personal:
+        refuse_choice_for_own_models(wanted)
     masks_note = None
     if spec.learner is not None and not (context.is_simulated or wanted.is_evaluation or wanted.secure_aggregation):
         wanted, masks_note = _mask_by_default(context, wanted)
@@ -189,6 +186,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         defaults=defaults,
         notes=(
             *notes,
+            *describe_score(wanted, spec),
             *_describe_protection(wanted, spec),
             *check_single_step(wanted, spec, client, declared),
             *describe_comparison(compared_at, rival),

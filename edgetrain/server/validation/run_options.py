@@ -108,6 +108,15 @@ class OtherRunOptions(TypedDict, total=False):
         Literal["last", "best"] | None,
         Option(RUN, "The round to publish: the `last`, or the `best` on validation examples.", "last"),
     ]
+    patience: Annotated[
+        int | None,
+        Option(
+            RUN,
+            "Stop after this many rounds without a better score on validation examples, and publish the best round.",
+            "no limit",
+            metavar="N",
+        ),
+    ]
     promote: Annotated[bool | None, Option(RUN, "Serve the result if it is no worse than the live version.")]
     initial_seed: Annotated[
         int | None, Option(RUN, "Seed for drawing the model's initial weights.", "the task's initial weights")

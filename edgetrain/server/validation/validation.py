@@ -1,17 +1,79 @@
-"""Decide whether a run has examples on which it can choose its best round."""
+"""Check that a run can choose its best round and judge its patience, and say by which score it does."""
 
 from typing import Final
 
-from edgetrain.contracts import DataIndex, RunRecord, TaskSpec
+from edgetrain.common.text.figures import counted, name_metric
+from edgetrain.contracts import DataIndex, RunInput, RunRecord, TaskSpec
+from edgetrain.contracts.learners import LAST_ROUND_WITHOUT_TREE, LearnerSettings, LearnerSpec, Linear
+from edgetrain.contracts.metrics import is_score
+from edgetrain.errors import InvalidRunInput
+from edgetrain.models.evaluation.score_notes import explain_one_sided, explain_score
 
 #: A smaller test set is not divided into halves.
 MIN_DIVIDED_EXAMPLES: Final = 20
+ONLY_CLIENTS_MEASURE: Final = "only clients measure this trainer's models, and they report only on their test sets"
+
+
+def check_validation(wanted: RunInput, index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> None:
+    """Raise `InvalidRunInput` if a run has to choose its best round or to judge its patience, and cannot."""
+    if wanted.keep != "best":
+        return
+    is_measured_by_clients = spec.reads_own_data or (spec.trainer is not None and not is_simulated)
+    check_task_for_patience(wanted, learner=spec.learner, is_measured_by_clients=is_measured_by_clients)
+    if (lack := explain_missing_validation(index, spec, is_simulated=is_simulated)) is None:
+        return
+    if wanted.patience is None:
+        raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
+    raise InvalidRunInput(
+        f"patience: there are no examples to judge the rounds on: {lack}. Expected a test set of at least "
+        f"{MIN_DIVIDED_EXAMPLES} examples, or no --patience"
+    )
+
+
+def check_task_for_patience(
+    wanted: RunInput, *, learner: LearnerSettings | LearnerSpec | None, is_measured_by_clients: bool
+) -> None:
+    """Raise `InvalidRunInput` if a run has patience, and its task rules that out. This needs neither a program nor data."""
+    if wanted.patience is None:
+        return
+    if learner is not None and learner.name == Linear.name:
+        raise InvalidRunInput("patience: expected none, because the learner linear has its result after one round")
+    if is_measured_by_clients:
+        raise InvalidRunInput(f"patience: expected none, because {ONLY_CLIENTS_MEASURE}; --target can stop such a run")
+
+
+def refuse_choice_for_own_models(wanted: RunInput) -> None:
+    """Raise `InvalidRunInput` if a personalised run would publish another round than its last."""
+    why = "clients keep their own models only of the last round"
+    if wanted.patience is not None:
+        raise InvalidRunInput(f"patience: expected none, because {why}; --target can stop such a run")
+    if wanted.keep == "best":
+        raise InvalidRunInput(f"keep is 'best': expected last, because {why}")
+
+
+def describe_score(wanted: RunInput, spec: TaskSpec) -> list[str]:
+    """Return what a user should know at a run's start about the metrics that will choose its round, promote it or stop it."""
+    notes = []
+    if (wanted.keep == "best" or wanted.promote) and (why := explain_score(spec.score, spec.metrics)) is not None:
+        notes.append(why)
+    if wanted.patience is not None:
+        start = f", counted after round {LAST_ROUND_WITHOUT_TREE}" if spec.is_standalone else ""
+        notes.append(
+            f"The run stops once its {name_metric(spec.score)} on the validation examples has not improved for "
+            f"{counted(wanted.patience, 'round')}{start}."
+        )
+    if wanted.target is not None and not is_score(wanted.target.metric, classes=len(spec.labels)):
+        notes.append(
+            f"Warning: the target may stop the run at a useless model, because {explain_one_sided(wanted.target.metric)}. "
+            f"A target for {spec.score} is safer."
+        )
+    return notes
 
 
 def explain_missing_validation(index: DataIndex, spec: TaskSpec, *, is_simulated: bool) -> str | None:
     """Return why a run has neither validation examples nor a test set that it can divide; None if it has."""
     if spec.reads_own_data or (spec.trainer is not None and not is_simulated):
-        return "only clients measure this trainer's models, and they report only on their test sets"
+        return ONLY_CLIENTS_MEASURE
     if index.validation is not None or index.test_examples >= MIN_DIVIDED_EXAMPLES:
         return None
     if index.test_examples:

@@ -14,9 +14,8 @@ import tensorflow as tf
 from keras import tree
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, find_metric
-from edgetrain.contracts.metrics import OVERLAPS
+from edgetrain.contracts.metrics import OVERLAPS, TOP
 from edgetrain.errors import TaskInvalid
-from edgetrain.models.runtime.metrics.class_metrics import TOP
 from edgetrain.models.runtime.metrics.task_metrics import can_measure, measured
 from edgetrain.tasks.compile_settings.outputs import Outputs, Term, WeightedSum, one_hot
 from edgetrain.tasks.keras_internals import (

@@ -96,7 +96,7 @@ def test_what_verdicts_advise_for_a_network(run):
     run(read_next(run("tasks new tuned")))
     held_out = run("data hold-out --task tuned")
     tuned = run(read_next(held_out), "--rounds 2 --learning-rate 0.01 --keep best --clients-per-round 2")
-    assert "the best on the validation examples" in tuned
+    assert "the best by its accuracy on the validation examples" in tuned
 
 
 def test_what_verdicts_advise_for_a_private_model(run):

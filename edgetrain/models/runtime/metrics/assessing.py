@@ -58,7 +58,7 @@ def assess_metrics(
 
     If these are whole `clients`, the metrics alone give no interval.
     """
-    metric = main_metric(name for name in spec.metrics if name in metrics)
+    metric = main_metric({name: metrics[name] for name in ("loss", *spec.metrics) if name in metrics}, len(spec.labels))
     is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
     has_interval = is_accuracy and examples and not clients and 0 <= metrics[metric] <= 1
     intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}

@@ -11,11 +11,10 @@ import numpy.typing as npt
 
 from edgetrain.common.array_types import Float64
 from edgetrain.common.decisions import decide_classes
+from edgetrain.contracts.metrics import TOP
 
 Flags = npt.NDArray[np.bool_]
 Counts = npt.NDArray[np.int64]
-#: Keras's default in `top_k_categorical_accuracy`.
-TOP: Final = 5
 EPSILON: Final = 1e-7
 
 

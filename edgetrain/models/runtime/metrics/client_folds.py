@@ -11,7 +11,6 @@ from edgetrain.common.array_types import Array, Int64
 from edgetrain.common.text.figures import counted
 from edgetrain.common.text.names import listed
 from edgetrain.contracts.assessment import AnswerResults
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.contracts.results import add_caveats
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.federated.learners.base import Model, Step
@@ -75,7 +74,7 @@ def assess_folds(head: TrainingProgram, model: Model, clients: Sequence[FoldClie
     if len({*owners}) <= 1:
         return None
     found = assess_answers(spec, {}, np.concatenate(labels), np.concatenate(answers), clients=owners)
-    metric = main_metric(spec.metrics)
+    metric = spec.score
     naive_errors = score_naive_answers(spec, metric, join_naive_answers(naive), np.concatenate(labels))
     found = drop_examples(found.model_copy(update={"metric": metric, "naive": naive_errors}))
     if untested := {spec.labels[label] for label in every_class} - found.list_tested_classes():

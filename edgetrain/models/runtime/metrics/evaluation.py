@@ -113,7 +113,7 @@ def predicted(
                 raise ModelDiverged(
                     f"predict returns NaN or an infinite number: expected finite answers{spec.rate_advice}"
                 )
-            loss = _loss_of(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels)
+            loss = compute_loss(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels)
             yield Tested(labels, answers, None, math.nan if loss is None else loss)
 
 
@@ -129,7 +129,7 @@ def tested(
     answers, counted = program.infer(weights, x), program.counted(x)
     if counted is not None and not counted.any():
         return None
-    loss = _loss_of(
+    loss = compute_loss(
         program.spec.kind,
         program.spec.loss,
         *((answers, labels) if counted is None else (answers[counted], labels[counted])),
@@ -196,7 +196,7 @@ def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...
     return [detections_of(output, anchors, detector, min_score=MIN_SCORE) for output in outputs]
 
 
-def _loss_of(kind: Kind, loss: str, answers: Float32, labels: Array) -> float | None:
+def compute_loss(kind: Kind, loss: str, answers: Float32, labels: Array) -> float | None:
     """Return the mean loss, or None if only the program can compute it."""
     if loss == "softmax_cross_entropy":
         return cross_entropy(answers.reshape(-1, answers.shape[-1]), labels.reshape(-1))

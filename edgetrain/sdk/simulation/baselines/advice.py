@@ -11,7 +11,6 @@ from edgetrain.common.text.figures import format_metric
 from edgetrain.contracts import RunRecord, TaskSpec
 from edgetrain.contracts.baselines import Advice, Baseline, Baselines
 from edgetrain.contracts.learners import Trees
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.with_trees import find_label_column, is_generated, name_new_trees_task
 from edgetrain.sdk.tasks.growth_advice import TaskData
 from edgetrain.server.validation.run_options import OPTIONS
@@ -76,7 +75,7 @@ def name_trees_task(task: Task, spec: TaskSpec) -> str | None:
 def advise_trees(trees: Baseline, spec: TaskSpec, task: str, options: Mapping[str, object]) -> Iterator[Advice]:
     """Yield the simulation with trees if they are clearly better. Of the run's `options`, it keeps only the seed."""
     if trees.outcome == "better":
-        metric = main_metric(spec.metrics)
+        metric = spec.score
         own, run = (format_metric(metric, one[metric]) for one in (trees.metrics, trees.federated))
         dropped = [name for name, value in options.items() if value is not None and name != "seed"]
         changes = {**dict.fromkeys(dropped), "task": task, "model": Trees.name}
@@ -103,7 +102,7 @@ def _approach_pooled(
     if run.input.clients_per_round < (cohort := min(found.clients, MAX_COHORT)):
         return f"{start} more clients in a round:", {"clients_per_round": cohort}
     return f"{start} more rounds:", {
-        **_leave_out(given, ("target", "budget_dollars")),
+        **_leave_out(given, ("target", "budget_dollars", "patience")),
         "rounds": min(3 * run.input.rounds, limits.MAX_ROUNDS),
     }
 

@@ -10,7 +10,6 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.jackknife import compute_margin
 from edgetrain.contracts import TaskSpec, metric_of
 from edgetrain.contracts.baselines import Baseline
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.models.runtime.metrics.tallies import Tally, assess_tally, examples_of, metrics_of
 
 #: The tallies of a baseline's model and of the run's, on one group of examples.
@@ -24,7 +23,7 @@ MIN_EXAMPLES: Final = 30
 
 def compare_tallies(spec: TaskSpec, pairs: Sequence[Pair]) -> Baseline:
     """Return both models' metrics over all groups. The margin of their difference comes from leaving out one group at a time."""
-    name, tallies = main_metric(spec.metrics), np.array(pairs)
+    name, tallies = spec.score, np.array(pairs)
     metric, (own, run) = metric_of(name), (metrics_of(spec, total) for total in tallies.sum(0))
     if name not in own or name not in run:
         return Baseline(reason=f"{name} cannot be computed over these test examples")
@@ -59,7 +58,7 @@ def _weigh_rarest_example(spec: TaskSpec, tally: Tally) -> float:
 
 def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) -> Baseline:
     """Return the row of new clients, marked if its models also lose on `known` clients: they have had fewer examples than the run."""
-    name, control = main_metric(spec.metrics), compare_tallies(spec, known)
+    name, control = spec.score, compare_tallies(spec, known)
     if new.outcome != "worse" or control.reason is not None:
         return new
     of_new, of_known = (metric_of(name).worsening(row.metrics[name], row.federated[name]) for row in (new, control))
@@ -68,7 +67,7 @@ def mark_loss_from_size(spec: TaskSpec, new: Baseline, known: Sequence[Pair]) ->
 
 def count_gains(spec: TaskSpec, clients: Sequence[Sequence[Pair]]) -> dict[str, int]:
     """Return for how many clients the run's model is the better one, and the worse one. Ties and undefined metrics are neither."""
-    name, losses = main_metric(spec.metrics), []
+    name, losses = spec.score, []
     for pairs in clients:
         own, run = (metrics_of(spec, total, only_defined=True).get(name, math.nan) for total in np.sum(pairs, axis=0))
         losses.append(metric_of(name).worsening(run, own))

@@ -9,7 +9,6 @@ from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Reporter
 from edgetrain.contracts.assessment import AnswerResults
 from edgetrain.contracts.baselines import INTERRUPTED, Advice, Baseline, Baselines
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.rows import TableSource
 from edgetrain.errors import EdgetrainError
 from edgetrain.federated.auxiliary_tensors import Tensors
@@ -144,7 +143,7 @@ def _build_table(run: FinishedRun, reporter: Reporter) -> Baselines:
         reporter.note("The baselines were interrupted. The run's model is complete.")
     table = Baselines.model_validate(
         {
-            "metric": main_metric(run.facts.spec.metrics),
+            "metric": run.facts.spec.score,
             "clients": len(run.facts.data.clients),
             "is_personal": is_personal,
             **found,
@@ -177,7 +176,7 @@ def _list_caveats(run: FinishedRun) -> Iterator[str]:
         yield NOT_COVERED
     if record.divides_test_set or record.input.target is not None:
         yield "Some of these test examples have chosen the run's round, which favours the run."
-    if (metric := main_metric(run.facts.spec.metrics)) in run.facts.spec.evaluated:
+    if (metric := run.facts.spec.score) in run.facts.spec.evaluated:
         yield f"On the test sets of several clients, {metric} is the mean of what the trainer's `evaluate` returns for their parts."
 
 

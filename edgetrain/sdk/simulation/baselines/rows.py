@@ -12,7 +12,6 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, metric_of
 from edgetrain.contracts.baselines import Baseline
 from edgetrain.contracts.learners import Trees
-from edgetrain.contracts.metrics import main_metric
 from edgetrain.datasets.tables.class_counts import replace_class_weights
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.auxiliary_tensors import Tensors
@@ -184,7 +183,7 @@ class Rows:
         if not for_others:
             return row
         metrics = metrics_of(self._spec, np.sum(for_others, axis=0))
-        return row.model_copy(update={"for_others": metrics.get(main_metric(self._spec.metrics))})
+        return row.model_copy(update={"for_others": metrics.get(self._spec.score)})
 
     def _tally_others(self, model: Tensors, client: str) -> list[Tally]:
         """Measure a client's own model on the other clients' rows of the test set, if there are any."""
@@ -279,7 +278,7 @@ class Rows:
 
     def _rank(self, examples: Examples, model: Tensors) -> tuple[float, float]:
         """Return a key that is smallest for the best model on these examples."""
-        name = main_metric(self._spec.metrics)
+        name = self._spec.score
         sign = 1 if metric_of(name).is_error else -1
         metrics = metrics_on(self._side.program, model, *examples)
         return sign * metrics.get(name, sign * inf), metrics["loss"]

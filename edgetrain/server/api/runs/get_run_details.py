@@ -10,11 +10,13 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.evaluations import Evaluation
+from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.single_examples import drop_examples
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.errors import RequestRefused
 from edgetrain.ids import is_id, run_id_from
-from edgetrain.models.evaluation.verdicts import name_best_round, verdict_on
+from edgetrain.models.evaluation.score_notes import describe_choice
+from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.api.callers import is_admin
 from edgetrain.server.api.http import Request, Response, fresh, parameters, shown
 from edgetrain.server.api.ports import Uploads
@@ -98,10 +100,10 @@ def _verdict(stores: Stores, row: RunRow, *, is_admin: bool) -> Verdict | None:
     manifest = read_record(stores.models, key, Manifest)
     whole = read_quality(stores.runs, row.run_id, manifest.lineage.get("round", row.rounds_done)) if is_admin else None
     verdict = verdict_on(manifest, None if whole is None else whole.quality)
-    if verdict is None or manifest.lineage.get("keep") != "best":
+    choice = RoundChoice.from_lineage(manifest.lineage, row.rounds_done)
+    if verdict is None or choice is None:
         return verdict
-    chosen = name_best_round(manifest.lineage["round"], row.rounds_done)
-    return verdict.model_copy(update={"remarks": (*verdict.remarks, chosen)})
+    return verdict.model_copy(update={"remarks": (*verdict.remarks, *describe_choice(choice))})
 
 
 def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:

@@ -267,9 +267,9 @@ class WatchedRounds:
         return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
 
 
-def shown_of(metrics: Iterable[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
+def shown_of(metrics: Collection[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
     """Return the main metric. Its title names the `deviation` of its noise, and `means`."""
-    name = main_metric(metrics)
+    name = main_metric([*metrics])  # without their values, so that all rounds show the same one
     metric = metric_of(name)
     return ShownMetric(
         name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation) + means_words([name], means)}

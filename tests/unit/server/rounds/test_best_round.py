@@ -42,7 +42,7 @@ def test_one_half_of_the_test_set_chooses_the_round_and_the_other_is_reported(fe
     assert [one.metrics["accuracy"] for one in rounds] == reported != choosing
     verdict = read_facts(federation.stores, RUN).verdict
     assert (verdict.assessment.examples, verdict.assessment.scores["accuracy"]) == (20, manifest.metrics["accuracy"])
-    assert verdict.remarks == (f"This is round {best} of 4, the best on the validation examples.",)
+    assert verdict.remarks == (f"This is round {best} of 4, the best by its accuracy on the validation examples.",)
     assert {one.row % 2 for one in verdict.assessment.worst} <= {0}
     assert verify_run(federation.runs, federation.stores.models, RUN).findings == ()
 

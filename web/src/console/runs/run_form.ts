@@ -42,6 +42,7 @@ export class RunForm {
   // A larger seed would reach the service as another number.
   readonly #seed = Object.assign(optionalNumber("", "0", "1"), { max: String(Number.MAX_SAFE_INTEGER) });
   readonly #budget = optionalNumber("no limit");
+  readonly #patience = optionalNumber("no limit", "1", "1");
   readonly #who = menu([]);
   readonly #imported = wholeNumber(10, 0, 10_000);
   readonly #devices = wholeNumber(0, 0, 10_000);
@@ -92,6 +93,7 @@ export class RunForm {
         field("Batch size", this.#client.batch_size),
         field("Seed", this.#seed, "For the choice of clients and the order of examples."),
         field("Name", this.#name, "Optional. Letters, digits, - and _"),
+        field("Patience", this.#patience, "Stop after this many rounds without a better score, and publish the best."),
         field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
         tick("Serve the result if it is no worse than the live version", this.#promote),
       ),
@@ -147,6 +149,7 @@ export class RunForm {
       hasLearner,
       promote: this.#promote.checked,
       budget: given(this.#budget),
+      patience: given(this.#patience),
       seed: given(this.#seed),
       client: Object.fromEntries(
         Object.entries(this.#client)
@@ -246,6 +249,7 @@ export class RunForm {
       ...[...this.#tunable].map(([name, control]) => [control, earlier.tunable[name] ?? null] as const),
       [this.#seed, earlier.seed],
       [this.#budget, earlier.budget],
+      [this.#patience, earlier.patience],
       [this.#who, sites === null ? "clients" : "sites"],
       [this.#imported, earlier.imported],
       [this.#devices, earlier.devices],

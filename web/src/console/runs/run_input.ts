@@ -30,6 +30,7 @@ export interface Choices {
   readonly hasLearner?: boolean;
   readonly promote: boolean;
   readonly budget: number | null;
+  readonly patience: number | null;
   readonly seed: number | null;
   /** The clients' settings that replace the task's, by their names in `client`. */
   readonly client: Readonly<Record<string, number>>;
@@ -60,6 +61,7 @@ export function inputOf(choices: Choices): object {
     ...masksOf(choices),
     ...(choices.promote && { promote: true }),
     ...(budget !== null && { budget_dollars: budget }),
+    ...(choices.patience !== null && { patience: choices.patience }),
     ...(choices.seed !== null && { seed: choices.seed }),
     ...(Object.keys(client).length > 0 && { client }),
   };
@@ -80,6 +82,9 @@ export function choicesOf(input: Fields, fields: readonly string[]): Choices {
     return value as T;
   };
   rest.delete("accept_interface_change"); // each run is confirmed anew
+  if (rest.has("patience")) {
+    rest.delete("keep"); // it follows from the patience
+  }
   const sites = take<readonly string[] | null>("sites", null);
   const devices = take("cohort.device", 0);
   const privacy = ["privacy", "example_privacy"].find((name) => name in input) ?? "";
@@ -102,6 +107,7 @@ export function choicesOf(input: Fields, fields: readonly string[]): Choices {
     masked: take("secure_aggregation", false),
     promote: take("promote", false),
     budget: take("budget_dollars", null),
+    patience: take("patience", null),
     seed: take("seed", null),
     client: Object.fromEntries(given.map((name) => [name, take(`client.${name}`, 0)])),
     tunable: Object.fromEntries(own.map(({ path }) => [path[2], String(take(path.join("."), ""))])),

@@ -1,0 +1,40 @@
+"""Tell the user which score decides between models, and how it has chosen a run's round."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from edgetrain.common.text.figures import counted, name_metric
+from edgetrain.contracts.metrics import BASELINES, is_score
+from edgetrain.contracts.round_metrics import RoundChoice
+
+ADD_SCORE: Final = "add a score such as `balanced_accuracy` or `auc` to the task's `metrics`"
+
+
+def explain_score(score: str, metrics: Iterable[str]) -> str | None:
+    """Return why models are compared by `score`, if the first of a task's `metrics` is unfit for that."""
+    first = next((name for name in metrics if name != "loss" and name not in BASELINES), score)
+    if first == score or is_score(first, value=1):  # with this value, a top-k accuracy is no score either
+        return None
+    return f"Models are compared by their {name_metric(score)}, because {explain_one_sided(first)}."
+
+
+def explain_one_sided(metric: str) -> str:
+    """Return why a metric says too little about a model. The text can follow "because"."""
+    return f"a model that nearly always gives the same answer can have perfect {name_metric(metric)}"
+
+
+def describe_stop(choice: RoundChoice) -> str | None:
+    """Return why a run has ended before its last round, if its patience has run out."""
+    if choice.patience is None:
+        return None
+    score = name_metric(choice.metric or "score")
+    return f"its {score} on the validation examples had not improved for {counted(choice.patience, 'round')}"
+
+
+def describe_choice(choice: RoundChoice) -> list[str]:
+    """Return the remarks on a run that has published its best round."""
+    by_score = "" if choice.metric is None else f" by its {name_metric(choice.metric)}"
+    remarks = [f"This is round {choice.round} of {choice.rounds}, the best{by_score} on the validation examples."]
+    if (why := describe_stop(choice)) is not None:
+        remarks.append(f"The run stopped early, because {why}.")
+    return remarks
