@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
     from edgetrain.sdk.device.public import Device
+    from edgetrain.sdk.models.converting import export
     from edgetrain.sdk.models.evaluating import evaluate
     from edgetrain.sdk.models.predictions import Predictions, predict
     from edgetrain.sdk.runs.public import Run, Training
@@ -71,6 +72,7 @@ __all__ = [
     "draw",
     "errors",
     "evaluate",
+    "export",
     "from_flower",
     "generate_scene",
     "get_task",
@@ -92,6 +94,7 @@ _MODULES: Final = {
     "partition": "sdk.data.partitions",
     "predict": "sdk.models.predictions",
     "evaluate": "sdk.models.evaluating",
+    "export": "sdk.models.converting",
     "Predictions": "sdk.models.predictions",
     "connect": "sdk.connecting",
     "up": "sdk.connecting",

@@ -152,6 +152,9 @@ DETECTOR_FILE: Final = "detector.json"
 LICENSE_FILE: Final = "LICENSE"
 #: The `LICENSE` of a program's versions, if its own lacks a notice. It is not part of the program's id.
 NOTICES_FILE: Final = "NOTICES"
+#: Next to a program, and in a saved folder: the Keras model as data, from which other formats are made. It is not part of the program's id.
+ARCHITECTURE_FILE: Final = "architecture.safetensors"
+KERAS_FILE: Final = "model.keras"
 SELF_TEST_FILE: Final = "self_test.json"
 REFERENCE_FILE: Final = "reference.json"
 #: In a download: a classifier's thresholds by class, and their rule. It is for people and other programs; Edgetrain reads `SPEC_FILE`.

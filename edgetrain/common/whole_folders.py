@@ -10,7 +10,7 @@ import json
 import os
 import secrets
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -44,10 +44,13 @@ class FolderUpdate:
 
 
 @contextmanager
-def update_folder(folder: Path, *, is_placeholder: bool = False) -> Iterator[FolderUpdate]:
+def update_folder(
+    folder: Path, *, is_placeholder: bool = False, prepare: Callable[[FolderUpdate], None] = lambda _update: None
+) -> Iterator[FolderUpdate]:
     """Yield an update to fill, which is applied to `folder` if the block ends without an error. Its other files stay.
 
     Each file is treated as by `stage_file`. `is_placeholder`: the caller has created the empty folder, so it may be replaced.
+    `prepare` may change or refuse the filled update of an existing folder, while no other update can change that.
 
     Raises:
         UsageError: the folder cannot be written.
@@ -57,13 +60,14 @@ def update_folder(folder: Path, *, is_placeholder: bool = False) -> Iterator[Fol
         if target.exists() and not is_placeholder:
             with _open_update(target) as scratch:
                 yield (update := _begin_update(scratch))
+                prepare(update)
                 _sync_tree(update.staged)
                 _exchange(update, target, scratch)
             return
         with open_scratch(_find_existing(target.parent)) as scratch:
             yield (update := _begin_update(scratch))
             _sync_tree(update.staged)
-            _rename_folder(update, target)
+            _rename_folder(update, target, prepare)
 
 
 def make_folder(folder: Path) -> None:
@@ -159,7 +163,7 @@ def _sync_tree(folder: Path) -> None:
             sync_to_disk(path)
 
 
-def _rename_folder(update: FolderUpdate, folder: Path) -> None:
+def _rename_folder(update: FolderUpdate, folder: Path, prepare: Callable[[FolderUpdate], None]) -> None:
     """Give the staged folder its name. If another process has put files there meanwhile, update that folder instead."""
     folder.parent.mkdir(parents=True, exist_ok=True)
     try:
@@ -168,6 +172,8 @@ def _rename_folder(update: FolderUpdate, folder: Path) -> None:
         if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
             raise
         with _open_update(folder) as scratch:
+            prepare(update)
+            _sync_tree(update.staged)
             _exchange(update, folder, scratch)
     sync_names(folder.parent)
 

@@ -12,9 +12,9 @@ from edgetrain.cli.commands import choose_thresholds, import_pretrained, promote
 from edgetrain.cli.display import int8, scores
 from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
-from edgetrain.cli.options import TaskArgument, VersionOption
+from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder
 from edgetrain.common.text.printable import printable
-from edgetrain.errors import DataInvalid
+from edgetrain.errors import DataInvalid, UsageError
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -158,11 +158,14 @@ def accept_drift(
 
 @group.command()
 def download(
-    task: TaskArgument,
+    model: ModelArgument,
     *,
     version: VersionOption = None,
     out: Annotated[
-        Path | None, typer.Option(help="Output folder (default: models/TASK/VERSION).", show_default=False)
+        Path | None,
+        typer.Option(
+            help="Output folder (default: models/TASK/VERSION, or the saved folder itself).", show_default=False
+        ),
     ] = None,
     format_: Annotated[
         Format,
@@ -172,6 +175,15 @@ def download(
             "`int8`: a detector whose model.tflite computes only with integers, for accelerators.",
         ),
     ] = Format.FILES,
+    columns: Annotated[
+        bool, typer.Option("--columns", help="With onnx: one input for each column of a table, in place of `input`.")
+    ] = False,
+    task: Annotated[
+        str | None,
+        typer.Option(
+            metavar="FILE", help="For a saved folder with own layers or a trainer: the task's file.", show_default=False
+        ),
+    ] = None,
     pictures: Annotated[
         Path | None,
         typer.Option(
@@ -186,19 +198,33 @@ def download(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Download a version, and check every file against the manifest.
+    """Download a version, or give a saved folder another format without a cloud. Every file is checked against the manifest.
 
     A task with its own trainer also gets state_dict.safetensors. Give the trainer's file, and its export writes the subfolder export.
     """
-    done = deployment.models.download(
-        task, out, version=version, format=format_.value, client=client, pictures=pictures
-    )
+    if is_model_folder(model):
+        from edgetrain.sdk.models.converting import export
+
+        if version is not None or client is not None:
+            raise UsageError(
+                f"--version and --client are for a task, and {model} is a folder: leave them out, or name its subfolder clients/CLIENT"
+            )
+        done = export(
+            model, out, format=format_.value, columns=columns, pictures=pictures, task=task, progress=console.NOTES
+        )
+    elif task is not None:
+        raise UsageError(f"--task is for a saved folder, and {model} is a task: give the task's file in its place")
+    else:
+        done = deployment.models.download(
+            model, out, version=version, format=format_.value, client=client, pictures=pictures, columns=columns
+        )
     if as_json:
         console.emit(done)
         return
-    console.result(
-        f"{done.task} version {done.version} is in {out or Path('models', done.task, Path(done.folder).name)}"
-    )
+    place = Path(done.folder)
+    if place.is_relative_to(Path.cwd()):
+        place = place.relative_to(Path.cwd())
+    console.result(f"{done.task} version {done.version} is in {out or place}")
     if done.int8 is not None:
         int8.show(done.int8)
 

@@ -177,7 +177,8 @@ def keep(
 ) -> str:
     """Write the plot, the summary and the model to `out`, and return a sentence about the model."""
     from edgetrain.cli.display.plot import draw_rounds
-    from edgetrain.sdk.models.registry import download_model, find_model
+    from edgetrain.sdk.models.registry import find_model
+    from edgetrain.sdk.models.sources import download_model
 
     save_file(out / SUMMARY, console.as_json(run))
     save_file(out / REFERENCE, console.as_json(reference))

@@ -60,9 +60,10 @@ from edgetrain.sdk.argument_types import LabelledLike, ThresholdsLike
 from edgetrain.sdk.arguments.arrays import name_parts
 from edgetrain.sdk.arguments.data_options import attach_options, check_frame_options, merge_options
 from edgetrain.sdk.arguments.keywords import EvaluateOptions
-from edgetrain.sdk.models.exports import EXPORT_FOLDER, ONNX_FILES, Exporter, NoExport
+from edgetrain.sdk.models.exports import Exporter, NoExport
 from edgetrain.sdk.models.onnx_examples import Examples
 from edgetrain.sdk.models.onnx_measuring import measure_onnx
+from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES, find_version_folder
 from edgetrain.sdk.models.trained_examples import UNCHECKED, TrainingData
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.server.live_comparison import NotComparable, measure_by_names
@@ -99,17 +100,11 @@ def evaluate(
         UsageError: The folder has no model, or the files do not fit it.
     """
     folder = from_home(model)
-    found = sorted(folder.glob(f"models/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [*folder.glob(keys.SPEC_FILE)]
-    if len(found) != 1:
-        raise UsageError(
-            f"{model} has no {keys.SPEC_FILE}: expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
-        )
-    buckets = folder / "data", folder / "models"
+    version = find_version_folder(folder)
+    buckets = folder / "data", folder / BUCKET
     trained = TrainingData(*map(FolderStore, buckets)) if all(map(Path.is_dir, buckets)) else None
     labelled = attach_options(data, options)
-    return join_evaluations(
-        evaluate_folder(found[0].parent, labelled, folder, trained=trained, thresholds=thresholds)[0]
-    )
+    return join_evaluations(evaluate_folder(version, labelled, folder, trained=trained, thresholds=thresholds)[0])
 
 
 def evaluate_folder(
@@ -427,5 +422,6 @@ def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Ex
 
 def _deliver_task_files(folder: Path, spec: TaskSpec) -> Delivery:
     """Return the files that a trainer names, from the simulation that has published the version in `folder`."""
-    bucket = next((one for one in folder.parents if (one / keys.models_prefix()).is_dir()), None)
+    buckets = (folder / BUCKET, *folder.parents)
+    bucket = next((one for one in buckets if (one / keys.PROGRAMS_PREFIX).is_dir()), None)
     return NO_FILES if bucket is None else delivery_from(FolderStore(bucket), spec.task)

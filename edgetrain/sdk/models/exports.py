@@ -4,7 +4,6 @@ Only a file of this machine is executed, never the code that is stored with a ve
 """
 
 import inspect
-import json
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -20,7 +19,6 @@ from edgetrain import keys
 from edgetrain.common.array_types import Array, Float32
 from edgetrain.common.delivery import Delivery
 from edgetrain.common.whole_files import write_files
-from edgetrain.common.whole_folders import FolderUpdate, list_files
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec, without_onnx
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
@@ -32,8 +30,11 @@ from edgetrain.models.runtime.trainers.definitions import EXPORT, has_export, mo
 from edgetrain.models.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.models.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.models.registry import fetch_version_files
+from edgetrain.sdk.models.saved_files import BUCKET, EXPORT_FOLDER, ONNX_FILES
+from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.server.state.trainer_files import delivery_from
 from edgetrain.storage.base import parse_record
+from edgetrain.storage.folder import FolderStore
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.files.trainer_file import TrainerTask, code_of
@@ -43,20 +44,6 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 Weights = Mapping[str, Float32]
-#: The folder for what `export` writes, and the list of those files, by which the next export finds them.
-EXPORT_FOLDER, EXPORTED_FILE = "export", "exported.json"
-#: The files with which the predictor runs an exported `model.onnx`, besides `task.json`.
-ONNX_FILES: Final = (keys.ONNX_FILE, keys.SELF_TEST_FILE, keys.ONNX_SPEC_FILE)
-#: All that an export may put into a folder.
-EXPORTED_ENTRIES: Final = (
-    EXPORT_FOLDER,
-    EXPORTED_FILE,
-    keys.STATE_DICT_FILE,
-    keys.SPEC_FILE,
-    keys.REFERENCE_FILE,
-    keys.THRESHOLDS_FILE,
-    *ONNX_FILES,
-)
 #: Packages with a function of that name, which a trainer may import for another purpose.
 LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
 
@@ -160,26 +147,23 @@ class Exporter:
             return f"{task} has no {keys.ONNX_FILE} to run: {error}"
         return without_onnx(task, f"give its file {self.trainer.file} as the task")
 
-    def stage(
-        self, weights: Weights, folder: Path, update: FolderUpdate, *, needs_onnx: bool = False
-    ) -> TaskInvalid | None:
-        """Add the `state_dict` to an update of `folder`, and the trainer's own form as its subfolder, in place of earlier ones.
+    def stage(self, weights: Weights, staged: Path, folder: Path, *, needs_onnx: bool = False) -> TaskInvalid | None:
+        """Write the `state_dict` into `staged`, which will become `folder`, and the trainer's own form as its subfolder.
 
-        If there is a `model.onnx`, attached or exported, the update also gets the `ONNX_FILES`. If `export` fails, its error is
+        If there is a `model.onnx`, attached or exported, `staged` also gets the `ONNX_FILES`. If `export` fails, its error is
         returned, for the caller to raise once the weights are in the folder.
 
         Raises:
             UsageError: the caller `needs_onnx`, and there is none that fits the task.
         """
-        update.obsolete.extend(_list_exported(folder))
         attached = self.attached()
         state_dict = safetensors.numpy.save(self.state_dict(weights))
-        write_files(update.staged, {keys.STATE_DICT_FILE: state_dict, **attached})
-        with _empty_folder(update.staged) as fresh:
+        write_files(staged, {keys.STATE_DICT_FILE: state_dict, **attached})
+        with _empty_folder(staged) as fresh:
             try:
                 self.export(weights, fresh)
                 if not attached and (needs_onnx or (fresh / keys.ONNX_FILE).is_file()):
-                    self._save_onnx(fresh, weights, update.staged, is_needed=needs_onnx)
+                    self._save_onnx(fresh, weights, staged, is_needed=needs_onnx)
             except TaskInvalid as error:
                 failure = TaskInvalid(f"{error}; the weights are in {folder / keys.STATE_DICT_FILE}")
                 failure.__cause__ = error
@@ -190,8 +174,7 @@ class Exporter:
                 if error.is_expected:
                     self.note(f"Nothing is exported: {error}")
                 return None
-            write_files(update.staged, {EXPORTED_FILE: json.dumps(list_files(fresh)).encode()})
-            fresh.rename(update.staged / EXPORT_FOLDER)
+            fresh.rename(staged / EXPORT_FOLDER)
         return None
 
     def _save_onnx(self, exported: Path, weights: Weights, folder: Path, *, is_needed: bool) -> None:
@@ -265,6 +248,17 @@ def open_exporter(session: "Session", manifest: Manifest, typed: str) -> Exporte
     return Exporter(spec, trainer, task, session.reporter.note, delivery, fetch_attached, manifest.trainer_min_score)
 
 
+def open_saved_exporter(session: "Session", model: StagedModel, folder: Path, typed: str) -> Exporter | None:
+    """Return the exporter of a `model` that is saved in `folder`, or None if it has no trainer. `typed` is the trainer's file."""
+    trainer, archive = model.spec.trainer, model.read(keys.TRAINER_FILE)
+    if trainer is None or archive is None:
+        return None
+    task = cache(lambda: _own_task(session, typed, trainer, archive))
+    delivery = delivery_from(FolderStore(folder / BUCKET), model.spec.task)
+    min_score = None if model.manifest is None else model.manifest.trainer_min_score
+    return Exporter(model.spec, trainer, task, session.reporter.note, delivery, min_score=min_score)
+
+
 def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:
     """Return this machine's task for a version. A file that the user has not named is executed only if it has the version's hash."""
     trained = Code.of_archive(archive, trainer.file).files
@@ -306,17 +300,3 @@ def _perturb_weights(array: Float32) -> Float32:
 
 def _without_export(trainer: TrainerSpec) -> NoExport:
     return NoExport(f"{trainer.file} has no export(weights, folder)", is_expected=False)
-
-
-def _list_exported(folder: Path) -> list[str]:
-    """Return the relative paths of the files that an earlier export has written into a folder, and no others."""
-    served = [*ONNX_FILES] if (folder / keys.ONNX_SPEC_FILE).is_file() else []
-    listing = folder / EXPORTED_FILE
-    if not listing.is_file():
-        return served
-    try:
-        names = set(json.loads(listing.read_bytes()))
-    except (ValueError, TypeError) as error:
-        raise UsageError(f"{listing} is not the list of an earlier export: choose another folder") from error
-    own = [f"{EXPORT_FOLDER}/{name}" for name in list_files(folder / EXPORT_FOLDER) if name in names]
-    return [*served, *own, EXPORTED_FILE]

@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Literal, Unpack
 
 from edgetrain import keys
 from edgetrain.common.text.paths import from_home
-from edgetrain.contracts.learners import describe_missing_network
-from edgetrain.contracts.trainers import without_keras
 from edgetrain.deployment.naming import DEPLOY_ENDPOINTS
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.arguments.data_options import attach_options
@@ -78,11 +76,13 @@ class Models:
         format: Literal["files", "keras", "onnx", "int8"] = "files",  # noqa: A002 (as the command's option)
         client: str | None = None,
         pictures: str | Path | None = None,
+        columns: bool = False,
     ) -> "DownloadDocument":
         """Download a version's files into a folder, by default `models/TASK/VERSION`, and check them against its manifest.
 
-        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, for which the task has to be known here. With `client`, the
-        files have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
+        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, as `Result.save` does. With `columns`, that has one input for
+        each column of a table, in place of `input`. With `client`, the files have this client's own weights of a personalised run,
+        and the default folder is `models/TASK/VERSION-CLIENT`.
 
         A version with its own trainer also gets `state_dict.safetensors`. If `task` is the trainer's file, its `export` writes the
         subfolder `export`. Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
@@ -90,55 +90,27 @@ class Models:
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
-        from edgetrain.contracts import TaskSpec
         from edgetrain.models.inference.versions import add_attached_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
-        from edgetrain.sdk.models.registry import fetch_version_files, stage_version, update_model_folder
+        from edgetrain.sdk.models.saving import Format, save_model
+        from edgetrain.sdk.models.sources import open_version
+        from edgetrain.sdk.runs.personal_models import open_own_model
+        from edgetrain.sdk.session import format_task_argument
 
-        if format not in ("files", "keras", "onnx", "int8"):
-            raise UsageError(
-                f'format is {format!r}: expected files, keras, onnx or int8, as in download("digits", format="onnx")'
-            )
-        if pictures is not None and format != "int8":
-            raise UsageError(
-                f"images are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
-            )
-        manifest = self._find(task, version)
-        if format == "keras" and manifest.has_trainer:
-            raise UsageError(without_keras(manifest.task))
-        spec = None if format == "files" else fetch_version_files(self._session.federation, manifest, [keys.SPEC_FILE])
-        if spec and TaskSpec.model_validate_json(spec[keys.SPEC_FILE]).is_standalone:
-            raise UsageError(describe_missing_network(manifest.task))
-        name = "-".join(
-            [str(manifest.version), *([] if client is None else [client]), *(["int8"] if format == "int8" else [])]
+        wanted = Format(format, columns, None if pictures is None else from_home(pictures))
+        federation, manifest = self._session.federation, self._find(task, version)
+        source = open_version(self._session, manifest, format_task_argument(task))
+        if client is not None:
+            source = open_own_model(federation, manifest, source, client)
+        name = "-".join(filter(None, [str(manifest.version), client, "int8" if format == "int8" else None]))
+        place = Path("models", manifest.task, name) if folder is None else from_home(folder)
+        saved = save_model(source, place, wanted)
+        files = saved.files
+        if client is None and manifest.has_trainer:
+            files = add_attached_onnx(manifest, federation.models.get).files
+        return DownloadDocument(
+            task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files, int8=saved.int8
         )
-        place, files = Path("models", manifest.task, name) if folder is None else from_home(folder), manifest.files
-        if format == "int8":
-            from edgetrain.sdk.models.int8_download import download_int8
-
-            own, note = None if pictures is None else from_home(pictures), self._session.reporter.note
-            return download_int8(self._session.federation, manifest, place, images=own, client=client, note=note)
-        failure = None
-        with update_model_folder(place) as update:
-            if client is None:
-                stage_version(self._session.federation, manifest, update.staged)
-                files = add_attached_onnx(manifest, self._session.federation.models.get).files
-            else:
-                from edgetrain.sdk.runs.personal_models import stage_own_model
-
-                files = stage_own_model(self._session.federation, manifest, client, update.staged)
-            has_keras_file = client is None and (update.staged / "model.keras").is_file()  # a training job publishes it
-            if (exporter := self._exporter(task, manifest)) is not None:
-                from edgetrain.federated.weights import decode_as_views
-
-                exporter = exporter if client is None else replace(exporter, attached=dict)
-                weights = decode_as_views((update.staged / keys.WEIGHTS_FILE).read_bytes())
-                failure = exporter.stage(weights, place, update, needs_onnx=format == "onnx")
-            elif format == "onnx" or (format == "keras" and not has_keras_file):
-                self._export(task, update.staged / f"model.{format}")
-        if failure is not None:
-            raise failure
-        return DownloadDocument(task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files)
 
     def predict(
         self,
@@ -444,29 +416,6 @@ class Models:
 
         publisher, devices = connect_publisher(self._session.connection)
         return Rollouts(devices, self._session.federation.models, publisher, partial(datetime.now, UTC))
-
-    def _export(self, task: str | Path, path: Path) -> None:
-        """Write the downloaded version in the folder of `path` as a `.keras` or `.onnx` file."""
-        from edgetrain.common.quiet import quiet
-        from edgetrain.contracts import TaskSpec
-        from edgetrain.federated.weights import decode
-        from edgetrain.sdk.session import format_task_argument
-
-        known = self._session.task(format_task_argument(task))
-        with quiet():
-            from edgetrain.tasks.export.keras_files import save_keras
-            from edgetrain.tasks.export.onnx_files import save_onnx
-
-        spec = TaskSpec.model_validate_json(path.with_name(keys.SPEC_FILE).read_bytes())
-        save = save_keras if path.suffix == ".keras" else save_onnx
-        frozen = path.with_name(keys.MODEL_FILE)
-        save(
-            known,
-            spec,
-            decode(path.with_name(keys.WEIGHTS_FILE).read_bytes()),
-            frozen.read_bytes() if frozen.is_file() else None,
-            path,
-        )
 
 
 def _omit_change(warning: str | None, comparison: "Comparison | None") -> str | None:

@@ -2,12 +2,10 @@
 
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.common.whole_files import write_files
-from edgetrain.common.whole_folders import FolderUpdate, update_folder
 from edgetrain.contracts import DataIndex, FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, ProgramInvalid
@@ -18,7 +16,6 @@ from edgetrain.models.evaluation.verdicts import append_caveats
 from edgetrain.models.inference.versions import add_attached_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
-from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.server.state.deleted_versions import read_deletion_time, refuse_deleted_version
 from edgetrain.server.state.live_version import read_served_pointer
 from edgetrain.server.state.published_versions import read_manifests
@@ -85,27 +82,6 @@ def _describe_input(federation: Federation, manifest: Manifest) -> str | None:
     except (DataInvalid, ProgramInvalid) as error:
         return f"unknown: {error}"
     return None if settings is None else settings.describe()
-
-
-def download_model(federation: Federation, manifest: Manifest, folder: Path) -> Path:
-    """Write a version's files and its manifest into `folder`, in place of existing ones: all of them, or none.
-
-    Raises:
-        DataInvalid: a file does not match the manifest.
-        UsageError: the folder cannot be written.
-    """
-    with update_model_folder(folder) as update:
-        stage_version(federation, manifest, update.staged)
-    return folder
-
-
-@contextmanager
-def update_model_folder(folder: Path) -> Iterator[FolderUpdate]:
-    """Yield an update of a user's folder for a model. It removes the files that describe an earlier model."""
-    with update_folder(folder) as update:
-        update.obsolete.extend((keys.MANIFEST_FILE, keys.REFERENCE_FILE, keys.THRESHOLDS_FILE))
-        yield update
-        state_thresholds(update.staged)
 
 
 def stage_version(federation: Federation, manifest: Manifest, folder: Path) -> Path:

@@ -1,21 +1,18 @@
 """The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
 
 from dataclasses import dataclass
-from pathlib import Path
 
-from edgetrain import keys
-from edgetrain.contracts import ClientSettings, CountedUpdate, FileEntry, Manifest, TaskSpec
+from edgetrain.contracts import ClientSettings, CountedUpdate, Manifest, TaskSpec
 from edgetrain.errors import ClientStateMissing, UsageError
 from edgetrain.federated.strategies.client import Tensors
 from edgetrain.federated.strategies.client_sides import create_client_side
-from edgetrain.federated.templates import replace_weights
-from edgetrain.federated.weights import decode, encode
 from edgetrain.models.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.models.registry import describe_local_files, stage_files
+from edgetrain.sdk.models.saving import ModelSource
+from edgetrain.sdk.models.sources import personalize
 from edgetrain.server.state.run_history import last_updates, read_index_of, read_run_record
 from edgetrain.server.state.strategy_code import read_client_code
-from edgetrain.storage.base import ObjectStore, read_verified
+from edgetrain.storage.base import ObjectStore
 from edgetrain.storage.client_states import ClientStates
 
 
@@ -66,30 +63,11 @@ def own_models(federation: Federation, run_id: str, round_number: int) -> Person
     return PersonalModels(federation.data, run_id, run.client, read_client_code(federation.models, run), clients)
 
 
-def own_files(spec: TaskSpec, weights: Tensors, frozen: bytes | None) -> dict[str, bytes]:
-    """Return the files of a model in which a client's own differs from the global one."""
-    return {keys.WEIGHTS_FILE: encode(weights)} | (
-        {} if frozen is None else {keys.MODEL_FILE: replace_weights(frozen, spec, weights)}
-    )
-
-
-def stage_own_model(federation: Federation, manifest: Manifest, client: str, folder: Path) -> tuple[FileEntry, ...]:
-    """Write a version's files with a client's own weights into a staged folder, and return them. Raises as `files_of_client` does."""
-    files = files_of_client(federation, manifest, client)
-    stage_files(folder, files.items())
-    return describe_local_files(files)
-
-
-def files_of_client(federation: Federation, manifest: Manifest, client: str) -> dict[str, bytes]:
-    """Return a version's files with a client's own weights. Raises as `PersonalModels.weights` does."""
+def open_own_model(federation: Federation, manifest: Manifest, shared: ModelSource, client: str) -> ModelSource:
+    """Return a version with a client's own weights, for the exporter. Staging it raises as `PersonalModels.weights` does."""
     if "run_id" not in manifest.lineage:
         raise UsageError(
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"
         )
     models = own_models(federation, manifest.lineage["run_id"], manifest.lineage["round"])
-    files = {
-        Path(entry.name).name: read_verified(federation.models, entry.key, entry.sha256) for entry in manifest.files
-    }
-    spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
-    files |= own_files(spec, models.weights(client, spec, decode(files[keys.WEIGHTS_FILE])), files.get(keys.MODEL_FILE))
-    return files
+    return personalize(shared, client, lambda model: models.weights(client, model.spec, model.weights))

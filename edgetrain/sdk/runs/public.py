@@ -107,6 +107,7 @@ class Run:
         from edgetrain.federated.weights import decode
         from edgetrain.sdk.models.exports import open_exporter
         from edgetrain.sdk.models.registry import find_model, version_file
+        from edgetrain.sdk.models.sources import open_version
         from edgetrain.sdk.runs.personal_models import own_models
         from edgetrain.sdk.runs.reports import write_page
         from edgetrain.sdk.runs.results import Result
@@ -140,6 +141,9 @@ class Run:
             version_file(federation.models, run.model.task, run.model.version or 0, keys.DETECTOR_FILE),
             exporter,
             version_file(federation.models, run.model.task, run.model.version or 0, keys.REFERENCE_FILE),
+            lambda: open_version(
+                self._session, find_model(federation, run.model.task, run.model.version), self._task or run.model.task
+            ),
         )
 
 

@@ -17,7 +17,6 @@ from edgetrain.common.installation import install_command
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.whole_files import is_stream, save_file, write_files
-from edgetrain.common.whole_folders import update_folder
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.baselines import Baselines
 from edgetrain.contracts.learners import describe_missing_network
@@ -28,7 +27,7 @@ from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import encode
 from edgetrain.models.evaluation.assessments import name_main_score
 from edgetrain.sdk.arguments.data_options import attach_options
-from edgetrain.sdk.models.stated_thresholds import state_thresholds
+from edgetrain.sdk.models.saved_files import HISTORY_FILE, REPORT_FILE
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.base import Task
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.arguments.keywords import PredictOptions
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
+    from edgetrain.sdk.models.saving import FormatName, ModelSource
     from edgetrain.sdk.runs.personal_models import PersonalModels
 
 
@@ -64,7 +64,10 @@ class Result:
         detector: bytes | None = None,
         exporter: "Exporter | None" = None,
         reference: bytes | None = None,
+        open_source: "Callable[[], ModelSource] | None" = None,
     ) -> None:
+        self._open_files = open_source
+        self._client: str | None = None
         self._reference = {} if reference is None else {keys.REFERENCE_FILE: reference}
         self._detector, self._exporter = detector, exporter
         self._runnable: dict[str, bytes] = {}
@@ -146,7 +149,7 @@ class Result:
         return self._report()
 
     def for_client(self, client: str) -> "Result":
-        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `export` and `predict`.
+        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `save` and `predict`.
 
         Raises:
             UsageError: The run is not personalised, or has no such client.
@@ -154,6 +157,7 @@ class Result:
         from edgetrain.federated.templates import replace_weights
 
         own = copy(self)
+        own._client = str(client)
         vars(own).pop("weights", None)
         own._trained = self._own_models().weights(str(client), self._spec, self._shared)
         own._frozen = None if self._frozen is None else replace_weights(self._frozen, self._spec, own._trained)
@@ -192,34 +196,65 @@ class Result:
         """
         return self._require_exporter().state_dict(self._trained)
 
-    def export(self, folder: str | Path) -> None:
-        """Write a trainer's `state_dict.safetensors` and `task.json` into a folder, and let its `export` write the subfolder `export`.
+    def save(
+        self,
+        folder: str | Path,
+        format: "FormatName | None" = None,  # noqa: A002 (as the option of `models download`)
+        *,
+        columns: bool | None = None,
+        pictures: str | Path | None = None,
+    ) -> Path:
+        """Write the model, `history.csv` and `report.html` into a folder, and return it. `edgetrain.predict` takes the folder.
 
-        If that has a `model.onnx`, `edgetrain.predict` takes the folder.
+        An earlier model in the folder is replaced. Files that Edgetrain has not written, or that you have changed, are never touched.
+        A simulation's personal models are in `clients/CLIENT`, and what a trainer's `export` writes is in `export`.
+
+        Args:
+            folder: It is created if it is missing.
+            format: `keras` adds `model.keras`, and `onnx` adds `model.onnx`. `int8` writes a detector that computes only with integers.
+            columns: Whether `model.onnx` has one input for each column of a table. Default: if the model allows that.
+            pictures: For `int8`: a folder of typical images. Default for a deployment's run: the task's.
 
         Raises:
-            UsageError: The task has a Keras model, or the folder cannot be written.
+            UsageError: The model has no such format, the folder cannot be written, or a file of yours is in the way.
+            TaskInvalid: A trainer's `export` fails. The other files are saved.
+        """
+        from edgetrain.sdk.models.saving import Format, save_model
+
+        wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+        save_model(open_result(self), from_home(folder), wanted)
+        return from_home(folder)
+
+    def export(self, folder: str | Path) -> None:
+        """Write a trainer's files and `state_dict.safetensors` into a folder, and let its `export` write the subfolder `export`.
+
+        If that has a `model.onnx`, `edgetrain.predict` takes the folder. `save` also writes the report, and takes any model.
+
+        Raises:
+            UsageError: The task has no trainer, or the folder cannot be written.
             TaskInvalid: Its `export` fails.
         """
-        exporter = self._require_exporter()
-        place = from_home(folder)
-        with update_folder(place) as update:
-            spec = (self._spec.model_dump_json(indent=2) + "\n").encode()
-            write_files(update.staged, {keys.SPEC_FILE: spec, **self._reference})
-            update.obsolete.extend((keys.REFERENCE_FILE, keys.THRESHOLDS_FILE))
-            state_thresholds(update.staged)
-            failure = exporter.stage(self._trained, place, update)
-        if failure is not None:
-            raise failure
+        from edgetrain.sdk.models.saving import Format, save_model
+
+        self._require_exporter()
+        save_model(replace(self._open_source(), clients={}), from_home(folder), Format())
 
     def _require_exporter(self) -> "Exporter":
         if self._spec.is_standalone:
-            raise UsageError(describe_missing_network(self._spec.task))
+            raise UsageError(f"task {self._spec.task} has trees, and no trainer: use `save(FOLDER)` or `weights`")
         if self._exporter is None:
             raise UsageError(
-                f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`"
+                f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`, or `save(FOLDER)`"
             )
         return self._exporter
+
+    def _open_source(self) -> "ModelSource":
+        """Return the model for the exporter: the shared one, or that of the client."""
+        from edgetrain.sdk.models.sources import personalize
+
+        assert self._open_files is not None, "a finished run has a version"  # noqa: S101
+        shared = self._open_files()
+        return shared if self._client is None else personalize(shared, self._client, lambda _: self._trained)
 
     def predict(
         self, rows: "RowsLike", *, thresholds: "ThresholdsLike | None" = None, **options: "Unpack[PredictOptions]"
@@ -274,6 +309,19 @@ class Result:
             UsageError: The file cannot be written.
         """
         save_file(from_home(path), format_history(self))
+
+
+def open_result(result: Result) -> "ModelSource":
+    """Return a result for the exporter, with its history and its report."""
+    source = result._open_source()
+
+    def stage(folder: Path) -> None:
+        source.stage(folder)
+        # Not `report`, which would keep a simulation's page from before its baselines.
+        page = vars(result).get("report") or result._report()
+        write_files(folder, {REPORT_FILE: page.encode(), HISTORY_FILE: format_history(result)})
+
+    return replace(source, stage=stage)
 
 
 def format_history(result: Result) -> bytes:

@@ -4,22 +4,39 @@ import fcntl
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.common.whole_files import describe_write_error, explain_write_errors, save_file, write_files
-from edgetrain.common.whole_folders import list_files, make_folder, recover_folder, update_folder
-from edgetrain.contracts import TaskSpec
+from edgetrain.common.whole_files import describe_write_error, explain_write_errors, save_file
+from edgetrain.common.whole_folders import list_files, make_folder, recover_folder
+from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.errors import UsageError
+from edgetrain.sdk.models.exports import Exporter, Weights
+from edgetrain.sdk.models.registry import stage_files
+from edgetrain.sdk.models.saved_files import (
+    HISTORY_FILE,
+    RECORD_FILE,
+    REPORT_FILE,
+    check_replaceable,
+    find_own_files,
+    update_model_folder,
+)
+from edgetrain.sdk.models.saving import Format, ModelSource, stage_model
+from edgetrain.sdk.models.sources import find_architecture, personalize, stage_named_files
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.runs.personal_models import PersonalModels
 from edgetrain.server.validation.run import CheckedRun
+from edgetrain.storage.base import ObjectStore
+from edgetrain.tasks.base import Task
 
-REPORT_FILE: Final = "report.html"
-HISTORY_FILE: Final = "history.csv"
-#: While this file is in a folder, its simulation has not ended. It names what that has saved, one entry a line below the text.
+#: The large files that the folders of personal models do not repeat.
+ONLY_SHARED: Final = (keys.PROGRAM_FILE, keys.ARCHITECTURE_FILE)
+#: While this file is in a folder with a run's records, its simulation has not ended. Earlier releases have listed their saved entries in it.
 UNFINISHED_FILE: Final = "unfinished.txt"
 UNFINISHED_TEXT: Final = (
     "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/, and replaces:\n"
@@ -47,7 +64,8 @@ class ClaimedFolder:
     def mark_finished(self) -> None:
         """Keep the next simulation from replacing the results."""
         with explain_write_errors(self.path):
-            (self.path / UNFINISHED_FILE).unlink(missing_ok=True)
+            if _read_marker(self.path):
+                (self.path / UNFINISHED_FILE).unlink()
 
 
 def _format_marker(names: Iterable[str]) -> str:
@@ -55,13 +73,13 @@ def _format_marker(names: Iterable[str]) -> str:
 
 
 @contextmanager
-def claim_folder(folder: Path) -> Iterator[ClaimedFolder]:
+def claim_folder(folder: Path, *, keeps_records: bool = False) -> Iterator[ClaimedFolder]:
     """Create a folder, and keep other simulations out of it during the block. A new one that stays empty is removed.
 
     The records of an unfinished simulation are deleted. Its model stays until `save_results` replaces it.
 
     Raises:
-        UsageError: it has other files, cannot be written, or is in use.
+        UsageError: it cannot be written, is in use, or has files in the way: any other, if the simulation `keeps_records`.
     """
     with explain_write_errors(folder):
         if folder.is_file():
@@ -73,7 +91,14 @@ def claim_folder(folder: Path) -> Iterator[ClaimedFolder]:
         if _is_locked(handle):
             is_new = False
             raise UsageError(f"another simulation is using {folder}: choose a new or empty folder")
-        yield ClaimedFolder(folder, is_new, _clear_unfinished(folder))
+        recover_folder(folder)
+        if keeps_records or _read_marker(folder):
+            yield ClaimedFolder(folder, is_new, _clear_unfinished(folder))
+        elif all((folder / bucket).is_dir() for bucket in BUCKETS):  # its records would be taken for the new model's
+            raise _refuse_used(folder)
+        else:
+            check_replaceable(folder, (REPORT_FILE, HISTORY_FILE))
+            yield ClaimedFolder(folder, is_new)
     finally:
         os.close(handle)
         if is_new:
@@ -99,23 +124,27 @@ def _clear_unfinished(folder: Path) -> tuple[str, ...]:
     Raises:
         UsageError: the folder has other files.
     """
-    recover_folder(folder)
-    marker = folder / UNFINISHED_FILE
-    text = marker.read_text(errors="replace") if marker.is_file() else ""
-    is_unfinished = text.startswith(UNFINISHED_TEXT)  # not a file of the user's
-    own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if is_unfinished else set()
-    others = (path for path in folder.iterdir() if path.name not in own)
-    if any(path.is_symlink() or not path.is_dir() or list_files(path) for path in others):
+    marker, text = folder / UNFINISHED_FILE, _read_marker(folder)
+    own = {UNFINISHED_FILE, *BUCKETS, *text.splitlines()[1:]} if text else set()
+    recorded = {RECORD_FILE, *find_own_files(folder)} if text else set()
+    if any(Path(name).parts[0] not in own and name not in recorded for name in list_files(folder)):
         raise _refuse_used(folder)
-    if not is_unfinished:
+    if not text:
         return ()
     for bucket in BUCKETS:
         if (folder / bucket).exists():
             shutil.rmtree(folder / bucket)
     saved = tuple(path.name for path in folder.iterdir() if path.name in own and path != marker)
-    if not saved:
+    if [*folder.iterdir()] == [marker]:
         marker.unlink()
     return saved
+
+
+def _read_marker(folder: Path) -> str:
+    """Return the text that marks a folder as unfinished. It is empty if there is none, or if a file of the user's has that name."""
+    marker = folder / UNFINISHED_FILE
+    text = marker.read_text(errors="replace") if marker.is_file() else ""
+    return text if text.startswith(UNFINISHED_TEXT) else ""
 
 
 def _refuse_used(folder: Path) -> UsageError:
@@ -131,42 +160,61 @@ def _is_locked(handle: int) -> bool:
     return False
 
 
-def copy_version(models: Path, spec: TaskSpec, version: int, folder: Path) -> None:
-    """Copy a version's files from the bucket `models`. A trainer needs the whole bucket, which has the files that it names."""
-    manifest = models / keys.model_file(spec.task, version, keys.MANIFEST_FILE)
-    if spec.trainer is not None:
-        for name in list_files(models):  # not `copytree`, which would copy the bucket's modes
-            (copy := folder / "models" / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(models / name, copy)
-        shutil.copyfile(manifest, folder / manifest.name)  # `device run --model` reads it next to the exported model
-        return
-    for file in manifest.parent.iterdir():
-        shutil.copyfile(file, folder / file.name)
+def open_simulation(
+    models: ObjectStore,
+    manifest: Manifest,
+    spec: TaskSpec,
+    task: Task,
+    trainer: Exporter | None,
+    own: PersonalModels,
+    note: Callable[[str], None],
+) -> ModelSource:
+    """Return a simulation's version for the exporter. Its files are in memory, because the simulation's buckets are temporary."""
+    files = {entry.name: models.get(entry.key) for entry in manifest.files}
+    if (architecture := find_architecture(models, manifest)) is not None:
+        files[keys.ARCHITECTURE_FILE] = architecture
+
+    def stage(folder: Path) -> None:
+        stage_files(folder, files.items(), manifest)
+
+    def stage_with_named_files(folder: Path) -> None:
+        stage(folder)
+        if trainer is not None:
+            stage_named_files(folder, spec, trainer.delivery)
+
+    def read_own_weights(client: str, model: StagedModel) -> Weights:
+        return own.weights(client, spec, model.weights)
+
+    shared = ModelSource(stage, note, lambda: task, trainer, shared_manifest=manifest)
+    clients = {
+        client: personalize(shared, client, partial(read_own_weights, client), without=ONLY_SHARED)
+        for client in own.clients
+    }
+    return replace(shared, stage=stage_with_named_files, clients=clients)
 
 
-def save_results(
-    write: Callable[[Path], None], folder: ClaimedFolder, note: Callable[[str], None], later: Collection[str] = ()
-) -> UsageError | KeyboardInterrupt | None:
-    """Let `write` fill a staged folder, and put all of that into `folder`, or nothing.
+def save_results(source: ModelSource, folder: ClaimedFolder) -> UsageError | KeyboardInterrupt | None:
+    """Put a simulation's model and report into `folder`: all of it, or nothing. A trainer's `export` is left for later.
 
-    The folder counts as unfinished until `mark_finished`, because baselines and exports follow. These add the entries named `later`.
     After a failure or Ctrl-C, the results are written to a temporary folder instead, and the error is returned for the caller to raise.
     """
+    clients = {client: replace(own, trainer=None) for client, own in source.clients.items()}
+    write = partial(stage_model, replace(source, trainer=None, clients=clients), folder=folder.path, wanted=Format())
     try:
-        with update_folder(folder.path, is_placeholder=folder.is_new and not any(folder.path.iterdir())) as update:
+        with update_model_folder(
+            folder.path, is_placeholder=folder.is_new and not any(folder.path.iterdir())
+        ) as update:
             write(update.staged)
-            names = {*later, *(path.name for path in update.staged.iterdir())}
-            write_files(update.staged, {UNFINISHED_FILE: _format_marker(names).encode()})
             update.obsolete.extend(name for name in list_files(folder.path) if Path(name).parts[0] in folder.replaced)
     except UsageError as error:
         return UsageError(f"{error}. {_rescue_results(write)}")
     except KeyboardInterrupt as interrupt:
-        note(f"Saving to {folder.path} was interrupted. {_rescue_results(write)}")
+        source.note(f"Saving to {folder.path} was interrupted. {_rescue_results(write)}")
         return interrupt
     return None
 
 
-def _rescue_results(write: Callable[[Path], None]) -> str:
+def _rescue_results(write: Callable[[Path], object]) -> str:
     """Let `write` fill a temporary folder that stays, and return a sentence with its path or with the reason for a failure."""
     try:
         with ExitStack() as unless_complete:

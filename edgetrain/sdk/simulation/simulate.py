@@ -16,7 +16,6 @@ from edgetrain.common.phases import showing_progress
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.common.reporter import Notes, Reporter, choose_reporter, note_verdict
 from edgetrain.common.text.paths import from_home
-from edgetrain.common.whole_files import save_file, write_files
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, TaskSpec
 from edgetrain.contracts.learners import Linear
 from edgetrain.contracts.metrics import metric_of
@@ -39,25 +38,22 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_first_program, import_task
-from edgetrain.sdk.models.exports import EXPORTED_ENTRIES, Exporter, Weights
+from edgetrain.sdk.models.exports import Exporter, Weights
 from edgetrain.sdk.models.registry import version_file
-from edgetrain.sdk.models.stated_thresholds import state_thresholds
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
-from edgetrain.sdk.runs.personal_models import PersonalModels, own_files, own_models
+from edgetrain.sdk.runs.personal_models import own_models
 from edgetrain.sdk.runs.records import read_run, round_document
-from edgetrain.sdk.runs.results import Result, format_history
+from edgetrain.sdk.runs.results import Result, open_result
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.simulation.baselines.measuring import FinishedRun, is_default, measure_baselines
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, start_workers
 from edgetrain.sdk.simulation.kept_files import (
-    HISTORY_FILE,
     MAX_SILENT_BYTES,
-    REPORT_FILE,
     claim_folder,
-    copy_version,
     estimate_kept_bytes,
     explain_record_errors,
+    open_simulation,
     save_results,
 )
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
@@ -162,9 +158,8 @@ def simulate(
             from tables, DataFrames or arrays: `trees`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
-        save: A new or empty folder for the model, `history.csv` and `report.html`, and a trainer's `state_dict.safetensors` and
-            `export`. Default: no file is kept.
-        folder: In place of `save`: a folder that also gets the data, and all records and updates of each round.
+        save: A folder for the model and its report, as `Result.save` writes it. Default: no file is kept.
+        folder: In place of `save`: a new or empty folder that also gets the data, and all records and updates of each round.
         baselines: Whether to compare the run with all data in one place, each client alone, and new clients. Default: for generated
             tasks on tables or frozen backbones, without privacy.
         cores: The most cores that the rounds use. Default: all.
@@ -216,7 +211,7 @@ def simulate(
     given = gather_arguments(**parameters, **data_options)
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
-        claimed = None if kept is None else stack.enter_context(claim_folder(kept))
+        claimed = None if kept is None else stack.enter_context(claim_folder(kept, keeps_records=whole is not None))
         stack.enter_context(limited_to(cores))
         stack.enter_context(keep_parsed_files())
         building = stack.enter_context(ExitStack())
@@ -291,8 +286,8 @@ def simulate(
         )
         spec, facts = read_spec(stores, chosen.name, imported.program_id), read_facts(stores, run_id)
         exporter, caveats = None, tuple[str, ...]()
+        manifest = read_record(stores.models, published.manifest_key, Manifest)
         if spec.trainer is not None:
-            manifest = read_record(stores.models, published.manifest_key, Manifest)
             exporter = Exporter(
                 spec, spec.trainer, lambda: chosen, reporter.note, built.delivery, min_score=manifest.trainer_min_score
             )
@@ -312,20 +307,21 @@ def simulate(
             own = replace(own, data=KeptStates(place / "data"))
         images = images_of(stores.data, facts)
         page = report(facts, images, notes=index.notes)
+        saved = open_simulation(stores.models, manifest, spec, chosen, exporter, own, reporter.note)
         result = Result(
-            document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter, reference
+            document,
+            weights,
+            spec,
+            lambda: chosen,
+            lambda: page,
+            frozen,
+            lambda: own,
+            detector,
+            exporter,
+            reference,
+            lambda: saved,
         )
-
-        def write_results(staged: Path) -> None:
-            if whole is None:
-                copy_version(place / "models", spec, published.version, staged)
-                state_thresholds(staged)
-            write_files(staged, {REPORT_FILE: page.encode(), HISTORY_FILE: format_history(result)})
-            _save_own_models(staged, own, spec, weights, frozen, reference)
-
-        unsaved = None
-        if claimed is not None:
-            unsaved = save_results(write_results, claimed, reporter.note, EXPORTED_ENTRIES if exporter else ())
+        unsaved = None if claimed is None else save_results(open_result(result), claimed)
         has_refusals = any(round_.refused for round_ in document.rounds)
         finished = FinishedRun(
             stores, chosen, facts, weights, own, rounds, run_options, has_owners, bool(baselines), has_refusals
@@ -335,32 +331,25 @@ def simulate(
             if unsaved is None and (baselines or (baselines is None and is_default(finished, reporter))):
                 result.run = document.model_copy(update={"baselines": measure_baselines(finished, reporter)})
                 page = report(facts, images, worth=result.baselines, notes=index.notes)
-                if kept is not None:
-                    _save_baselines(kept / REPORT_FILE, page, reporter)
         except KeyboardInterrupt:
             reporter.note("The report has no baselines, because of Ctrl-C. The run's model is complete.")
         for line in () if result.baselines is None else list_lines(result.baselines):
             reporter.note(line)
         if claimed is not None and unsaved is None:
             if exporter is not None:  # last, because the user's code may fail
-                _export_all(result, own, claimed.path)
+                result.save(claimed.path)
+            elif result.baselines is not None:
+                _save_baselines(result, claimed.path, reporter)
             claimed.mark_finished()
     if unsaved is not None:  # only now, because an error in the block removes a generated task
         raise unsaved
     return result
 
 
-def _export_all(result: Result, own: PersonalModels, folder: Path) -> None:
-    """Let a trainer export the shared model, and each client's personal one."""
-    result.export(folder)
-    for client in own.clients:
-        result.for_client(client).export(folder / "clients" / client)
-
-
-def _save_baselines(file: Path, page: str, reporter: Reporter) -> None:
+def _save_baselines(result: Result, folder: Path, reporter: Reporter) -> None:
     """Replace the saved report by one with baselines. A failure is only noted, because the model is saved."""
     try:
-        save_file(file, page)
+        result.save(folder)  # not only the report, because another model may have been saved there meanwhile
     except UsageError as error:
         reporter.note(f"The report has no baselines, because {error}. The run's model is complete.")
 
@@ -388,19 +377,6 @@ def _warn_of_size(folder: Path, run: CheckedRun, reporter: Reporter) -> None:
             f"Warning: {folder} will take about {round(size / 1e6, -1):,.0f} MB, with every update of every round. --save "
             "keeps only the model, the history and the report."
         )
-
-
-def _save_own_models(
-    folder: Path, own: PersonalModels, spec: TaskSpec, weights: Weights, frozen: bytes | None, reference: bytes | None
-) -> None:
-    """Write each client's personal model into `clients/CLIENT`."""
-    for client in own.clients:
-        files = own_files(spec, own.weights(client, spec, weights), frozen)
-        files[keys.SPEC_FILE] = spec.model_dump_json().encode()
-        if reference is not None:
-            files[keys.REFERENCE_FILE] = reference
-        write_files(folder / "clients" / client, files)
-        state_thresholds(folder / "clients" / client)
 
 
 def _measure_export(

@@ -82,6 +82,9 @@ def store_build(
         federation.state_table.change_privacy_budget(task.name, charge)
     store_files(models, built.spec, built.delivery)
     program, created = store_program(models, task.name, built.program_id, built.files, sha256)
+    architecture = keys.program_file(task.name, built.program_id, keys.ARCHITECTURE_FILE)
+    if built.architecture is not None and models.find(architecture) is None:
+        models.put_once(architecture, built.architecture)
     key = keys.job_archive(task.name, built.program_id, sha256)
     if models.find(key) is None and (archive := job_archive(task, built)) is not None:
         if paths := select_sources(read_members(archive)):

@@ -96,7 +96,16 @@ def _program(task: Task, name: str, progress: Progress | None, cache: Path | Non
             report(remark)
         built = replace(built or _converted(model, report), key=key, ids=ids_of(model.model))
         _remember(asked, name, model, (key, built.ids, model.remarks), report)
-        return built
+        stack.close()  # the layers are as their builder has made them again
+        return built if built.architecture is not None else _add_architecture(built, model)
+
+
+def _add_architecture(built: BuiltProgram, model: "Prepared") -> BuiltProgram:
+    """Return a build with its Keras model as data."""
+    with quiet():
+        from edgetrain.tasks.export.architectures import encode_architecture
+
+        return replace(built, architecture=encode_architecture(model.given, built.spec))
 
 
 def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":

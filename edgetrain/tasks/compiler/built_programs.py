@@ -74,6 +74,8 @@ class BuiltProgram:
     delivery: Delivery = field(default=NO_FILES, compare=False)
     #: The names of the pretrained backbones in the model.
     backbones: tuple[str, ...] = field(default=(), compare=False)
+    #: A Keras model's `ARCHITECTURE_FILE`. It is not among `files`, because Keras describes one model with varying bytes.
+    architecture: bytes | None = field(default=None, compare=False, repr=False)
 
     def for_data(self, index: DataIndex | None) -> "BuiltProgram":
         """Return the program with the names of the data's columns in its `task.json`, so that devices and predictions can read tables."""
@@ -154,11 +156,13 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
     try:
         files = {path.name: path.read_bytes() for path in entry.iterdir()}
         record = json.loads(files.pop(RECORD))
+        architecture = files.pop(keys.ARCHITECTURE_FILE, None)
         program_id, remarks = record["program_id"], tuple(record["remarks"])
         if program_id != program_id_of(files):
             return None
         spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
-        return BuiltProgram(task, model, program_id, spec, files, remarks=remarks, backbones=tuple(record["backbones"]))
+        built = BuiltProgram(task, model, program_id, spec, files, remarks=remarks, architecture=architecture)
+        return replace(built, backbones=tuple(record["backbones"]))
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
@@ -169,6 +173,8 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
     with create_folder(entry) as unfinished:
         unfinished.chmod(0o700)  # a program may have values from its user's data
         write_files(unfinished, {**built.files, RECORD: json.dumps(record).encode()})
+        if built.architecture is not None:
+            write_files(unfinished, {keys.ARCHITECTURE_FILE: built.architecture})
         if entry.exists() and read_entry(entry, built.task, built.model) is None:
             shutil.rmtree(entry, ignore_errors=True)
 

@@ -32,6 +32,8 @@ class Prepared:
     halves: Halves | None
     reference: Reference
     remarks: tuple[str, ...]
+    #: The model as its builder has made it.
+    given: Any
 
     @property
     def learner(self) -> Any:
@@ -73,7 +75,7 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
             f"the model's own {method} is not used: the task's metrics are measured instead"
             for method in reference.overridden("test_step", "compute_metrics")
         ]
-        yield Prepared(built.task, built.ready, spec, halves, reference, tuple(remarks))
+        yield Prepared(built.task, built.ready, spec, halves, reference, tuple(remarks), built.given)
 
 
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:

@@ -14,8 +14,7 @@ from edgetrain.common.whole_files import stage_file
 from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.errors import ExtraMissing, ProgramInvalid
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
-from edgetrain.tasks.base import Task
-from edgetrain.tasks.export.keras_files import Weights, compare_outputs, keras_model
+from edgetrain.tasks.export.keras_files import compare_outputs
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
 from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
@@ -26,12 +25,11 @@ CONVERTERS: Final = ("onnx", "onnxruntime", "tf2onnx")
 INPUT: Final = "input"
 
 
-def save_onnx(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
-    """Write a version's model with its weights to `path`, an `.onnx` file, for any batch size. `frozen` is its `model.tflite`.
+def write_onnx_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Write a version's Keras model to `path`, an `.onnx` file, for any batch size. `frozen` is its `model.tflite`.
 
     Raises:
         ExtraMissing: the packages for the conversion are not installed.
-        UsageError: see `keras_model`.
         ProgramInvalid: the file would not run, or give other results.
     """
     missing = next((name for name in CONVERTERS if find_spec(name) is None), None)
@@ -39,7 +37,6 @@ def save_onnx(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None
         raise ExtraMissing(f"exporting to ONNX needs {missing}, which is not installed: {install_command()}")
     onnxruntime = load_onnx_runtime()
     with quiet(), stage_file(path) as fresh:
-        model = keras_model(task, spec, weights, frozen)
         export_graph(model, spec.x, fresh)
 
         def run(x: Any) -> Any:

@@ -19,7 +19,8 @@ from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.models.int8_download import download_int8
-from edgetrain.sdk.models.registry import download_model, find_model
+from edgetrain.sdk.models.registry import find_model
+from edgetrain.sdk.models.sources import download_model
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import Player

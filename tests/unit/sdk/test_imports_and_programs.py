@@ -108,7 +108,7 @@ def test_before_anything_is_built(federation):
 
 def test_a_manifest_cannot_write_outside_its_folder(federation, tmp_path):
     from edgetrain.contracts import FileEntry, Manifest
-    from edgetrain.sdk.models.registry import download_model
+    from edgetrain.sdk.models.sources import download_model
 
     entry = FileEntry(name="../evil", key="k", sha256=hashlib.sha256(b"x").hexdigest(), size=1)
     federation.models.put("k", b"x")

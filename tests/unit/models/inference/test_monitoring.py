@@ -22,7 +22,8 @@ from edgetrain.models.inference.raw_inputs import name_reference_columns
 from edgetrain.models.inference.reading import read_body
 from edgetrain.models.inference.references import sample_reference
 from edgetrain.sdk.models.predictions import predict
-from edgetrain.sdk.models.registry import stage_files, update_model_folder
+from edgetrain.sdk.models.registry import stage_files
+from edgetrain.sdk.models.saved_files import update_model_folder
 from edgetrain.tables import Category, Columns, Date, Number, Text
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version

@@ -1,0 +1,63 @@
+"""`edgetrain.export`: give a saved model another format, without a cloud."""
+
+from pathlib import Path
+from typing import NoReturn
+
+from edgetrain.common.reporter import Reporter, choose_reporter
+from edgetrain.common.text.paths import from_home
+from edgetrain.sdk.models.documents import DownloadDocument
+from edgetrain.sdk.models.saving import Format, FormatName, save_model
+from edgetrain.sdk.models.sources import open_saved_folder
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.session import Session, format_task_argument
+from edgetrain.sdk.wording.boundary import word_for_python
+
+
+@word_for_python()
+def export(
+    model: str | Path,
+    folder: str | Path | None = None,
+    *,
+    format: FormatName | None = None,  # noqa: A002 (as the command's option)
+    columns: bool | None = None,
+    pictures: str | Path | None = None,
+    task: str | Path | None = None,
+    progress: bool | Reporter = True,
+) -> DownloadDocument:
+    """Add a format to a saved model, as `Result.save` would have. This needs no cloud, and runs no code from the folder.
+
+    Args:
+        model: The folder of `Result.save`, of a simulation, or of a downloaded version.
+        folder: The folder to write. Default: `model` itself; for int8, one next to it whose name ends in `-int8`.
+        format: As in `Result.save`.
+        columns: As in `Result.save`.
+        pictures: As in `Result.save`.
+        task: The task's file. Only own layers, a trainer's `export`, and the folders of releases before 0.8 need it.
+        progress: Whether notes are shown on standard error.
+
+    Raises:
+        UsageError: The folder has no model, the model has no such format, or a file of yours is in the way.
+    """
+    wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+    session, saved = Session(_refuse_cloud, choose_reporter(progress)), from_home(model)
+    source = open_saved_folder(session, saved, None if task is None else format_task_argument(task))
+    if folder is not None:
+        place = from_home(folder)
+    elif wanted.name == "int8":  # it replaces the model.tflite, from which every other format is checked
+        place = saved.resolve().with_name(f"{saved.resolve().name}-int8")
+    else:
+        place = saved
+    done = save_model(source, place, wanted)
+    written = StagedModel(place, None, source.note)
+    manifest = written.manifest
+    return DownloadDocument(
+        task=written.spec.task if manifest is None else manifest.task,
+        version=1 if manifest is None else manifest.version,
+        folder=str(place.absolute()),
+        files=done.files,
+        int8=done.int8,
+    )
+
+
+def _refuse_cloud() -> NoReturn:
+    raise AssertionError("a saved folder is converted without a cloud")

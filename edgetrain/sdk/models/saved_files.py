@@ -1,0 +1,198 @@
+"""Write a model into a user's folder, and replace or remove only what Edgetrain has written there and the user has not changed.
+
+A hidden record in the folder has the checksums of those files. It is exchanged together with them.
+"""
+
+import json
+import os
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.common.pieces import sha256_of_file
+from edgetrain.common.text.names import listed
+from edgetrain.common.whole_files import explain_write_errors, write_files
+from edgetrain.common.whole_folders import FolderUpdate, list_files, update_folder
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.errors import UsageError
+from edgetrain.storage.base import Record
+
+RECORD_FILE: Final = ".edgetrain-saved.json"
+REPORT_FILE: Final = "report.html"
+HISTORY_FILE: Final = "history.csv"
+#: The subfolder of a saved simulation that has objects of the bucket for models, by their keys.
+BUCKET: Final = "models"
+#: The subfolder for what a trainer's `export` writes.
+EXPORT_FOLDER: Final = "export"
+#: The list of that subfolder's files, which earlier releases have written in place of the record.
+EXPORTED_FILE: Final = "exported.json"
+#: The files with which the predictor runs a trainer's `model.onnx`, besides `task.json`.
+ONNX_FILES: Final = (keys.ONNX_FILE, keys.SELF_TEST_FILE, keys.ONNX_SPEC_FILE)
+#: Two folders have the same model if these files are equal.
+DEFINING_FILES: Final = (keys.SPEC_FILE, keys.WEIGHTS_FILE, keys.MODEL_FILE)
+#: Edgetrain would take a file with one of these names for a part of the model, so none may stay from another one.
+PARTS: Final = (
+    *DEFINING_FILES,
+    keys.MANIFEST_FILE,
+    keys.PROGRAM_FILE,
+    keys.TRAINER_FILE,
+    keys.DETECTOR_FILE,
+    keys.SELF_TEST_FILE,
+    keys.REFERENCE_FILE,
+    keys.THRESHOLDS_FILE,
+    keys.ARCHITECTURE_FILE,
+    keys.STATE_DICT_FILE,
+    keys.ONNX_SPEC_FILE,
+)
+
+
+@contextmanager
+def update_model_folder(folder: Path, *, is_placeholder: bool = False) -> Iterator[FolderUpdate]:
+    """Yield an update of a user's folder to fill with a model. It replaces the model that is there, and no other file.
+
+    Raises:
+        UsageError: the folder cannot be written, or a file of the user's is in the way.
+    """
+    with update_folder(folder, is_placeholder=is_placeholder, prepare=partial(_spare_users_files, folder)) as update:
+        yield update
+        _write_record(update.staged, {name: sha256_of_file(update.staged / name) for name in list_files(update.staged)})
+
+
+def check_replaceable(folder: Path, names: Collection[str]) -> None:
+    """Refuse a folder before the work, if saving a model with the further files `names` would replace a file of the user's.
+
+    Raises:
+        UsageError: it would.
+    """
+    with explain_write_errors(folder):
+        own = find_own_files(folder)
+        _refuse_users_files(folder, (name for name in (*PARTS, *names) if name not in own))
+
+
+def find_version_folder(folder: Path) -> Path:
+    """Return the folder with a saved model's own files. Some simulations of earlier releases have them only among their versions.
+
+    Raises:
+        UsageError: there is no model.
+    """
+    if any((folder / name).is_file() for name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)):
+        return folder
+    found = sorted(folder.glob(f"{BUCKET}/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [
+        *folder.glob(keys.SPEC_FILE)
+    ]
+    if len(found) != 1:
+        raise UsageError(
+            f"{folder} has no {keys.SPEC_FILE}: expected the folder of `edgetrain models download` or `edgetrain simulate --save`"
+        )
+    return found[0].parent
+
+
+def find_own_files(folder: Path) -> dict[str, str]:
+    """Return the checksums of a folder's files that Edgetrain has written, and that are unchanged since."""
+    recorded = read_record_of(folder)
+    if recorded is None:
+        recorded = _guess_earlier_record(folder)
+    return {name: sha256 for name, sha256 in recorded.items() if _has_content(folder / name, sha256)}
+
+
+def read_record_of(folder: Path) -> dict[str, str] | None:
+    """Return the checksums with which a folder's files were written, by relative path. None: it has no record.
+
+    Raises:
+        UsageError: the record is damaged.
+    """
+    file = folder / RECORD_FILE
+    if not file.is_file():
+        return None
+    damaged = UsageError(f"{file} is not the record of a saved model: delete it, or choose another folder")
+    try:
+        recorded = json.loads(file.read_bytes())
+    except ValueError as error:
+        raise damaged from error
+    if not isinstance(recorded, dict) or any(Path(name).is_absolute() or ".." in Path(name).parts for name in recorded):
+        raise damaged
+    return recorded
+
+
+def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
+    """Decide what an update removes, or refuse it. This runs while the folder is locked, so another saver cannot come between."""
+    staged = read_record_of(update.staged) or {}
+    own = find_own_files(folder)
+    if read_record_of(folder) is None and _has_earlier_model(folder):
+        # Earlier releases kept no checksum of these, and replaced them with each download.
+        own |= _hash_present(folder, (name for name in (keys.KERAS_FILE, keys.ONNX_FILE) if name in staged))
+    others = (name for name in (*staged, *PARTS) if name not in own and name not in update.obsolete)
+    _refuse_users_files(folder, (name for name in others if not _has_content(folder / name, staged.get(name))))
+    left = {name: sha256 for name, sha256 in own.items() if name not in staged}
+    kept = {}
+    if all(own.get(name) == staged.get(name) for name in DEFINING_FILES):  # such as another format of the same model
+        kept = {name: sha256 for name, sha256 in left.items() if not _is_trainers_export(name, staged)}
+    update.obsolete.extend(left.keys() - kept.keys())
+    _write_record(update.staged, staged | kept)
+
+
+def _is_trainers_export(name: str, staged: Collection[str]) -> bool:
+    """Return whether a file comes from a trainer's `export`, whose code may change while the weights stay."""
+    is_exported = name in (*ONNX_FILES, EXPORTED_FILE) or EXPORT_FOLDER in Path(name).parts[:-1]
+    return is_exported and keys.TRAINER_FILE in staged
+
+
+def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:
+    """Raise `UsageError` if the folder has one of these files."""
+    present = [name for name in dict.fromkeys(names) if os.path.lexists(folder / name)]
+    if present:
+        raise UsageError(
+            f"{folder} has {listed(present)}, which Edgetrain has not written, or which you have changed since: "
+            "move that away, or choose another folder"
+        )
+
+
+def _guess_earlier_record(folder: Path) -> dict[str, str]:
+    """Return the files of a model that an earlier release has written, by its manifest, or else by their names."""
+    if not _has_earlier_model(folder):
+        return {}
+    names = [*PARTS, EXPORTED_FILE, *(f"{EXPORT_FOLDER}/{name}" for name in _list_earlier_export(folder))]
+    if (folder / keys.ONNX_SPEC_FILE).is_file():
+        names += ONNX_FILES
+    manifest = _parse(folder / keys.MANIFEST_FILE, Manifest)
+    entries = () if manifest is None else manifest.files
+    return _hash_present(folder, names) | {one.name: one.sha256 for one in entries if Path(one.name).name == one.name}
+
+
+def _has_earlier_model(folder: Path) -> bool:
+    return bool(_parse(folder / keys.SPEC_FILE, TaskSpec) or _parse(folder / keys.MANIFEST_FILE, Manifest))
+
+
+def _list_earlier_export(folder: Path) -> list[str]:
+    """Return the files in the subfolder `export` that an earlier release has listed as its own."""
+    listing = folder / EXPORTED_FILE
+    if not listing.is_file():
+        return []
+    try:
+        names = set(json.loads(listing.read_bytes()))
+    except (ValueError, TypeError) as error:
+        raise UsageError(f"{listing} is not the list of an earlier export: choose another folder") from error
+    return [name for name in list_files(folder / EXPORT_FOLDER) if name in names]
+
+
+def _parse(file: Path, kind: type[Record]) -> Record | None:
+    """Return the record in a file, or None if the file is missing or is another program's."""
+    try:
+        return kind.model_validate_json(file.read_bytes()) if file.is_file() else None
+    except ValueError:
+        return None
+
+
+def _hash_present(folder: Path, names: Iterable[str]) -> dict[str, str]:
+    return {name: sha256_of_file(folder / name) for name in names if (folder / name).is_file()}
+
+
+def _has_content(file: Path, sha256: str | None) -> bool:
+    return sha256 is not None and file.is_file() and sha256_of_file(file) == sha256
+
+
+def _write_record(staged: Path, checksums: Mapping[str, str]) -> None:
+    write_files(staged, {RECORD_FILE: (json.dumps(checksums, indent=2, sort_keys=True) + "\n").encode()})

@@ -1,0 +1,167 @@
+"""The one exporter: write a simulation's model, a published version or a saved folder into a user's folder, in any format.
+
+A `ModelSource` stages its files. Each format is then made from the `StagedModel`, whatever its source was.
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, Literal, get_args
+
+from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.contracts import FileEntry, Manifest
+from edgetrain.contracts.learners import describe_missing_network
+from edgetrain.contracts.trainers import without_keras, without_onnx
+from edgetrain.errors import TaskInvalid, UsageError
+from edgetrain.sdk.models.documents import Int8Document
+from edgetrain.sdk.models.saved_files import update_model_folder
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.models.stated_thresholds import state_thresholds
+from edgetrain.tasks.base import Task
+
+if TYPE_CHECKING:
+    from edgetrain.contracts import TaskSpec
+    from edgetrain.sdk.models.exports import Exporter
+    from edgetrain.sdk.models.int8_images import Images
+
+FormatName = Literal["files", "keras", "onnx", "int8"]
+FORMATS: Final[tuple[str, ...]] = get_args(FormatName)
+
+
+@dataclass(frozen=True)
+class Format:
+    """What a folder gets besides the model's own files.
+
+    `columns`: whether `model.onnx` has one input for each column of a table; None: if the model allows that.
+    `pictures` is a folder of images on which int8 is calibrated.
+    """
+
+    name: str = "files"
+    columns: bool | None = None
+    pictures: Path | None = None
+
+    def __post_init__(self) -> None:
+        if self.name not in FORMATS:
+            raise UsageError(f'format is {self.name!r}: expected files, keras, onnx or int8, as in format="onnx"')
+        if self.pictures is not None and self.name != "int8":
+            raise UsageError(
+                f"images are for calibrating the format int8, and the format is {self.name}: leave them out, or choose int8"
+            )
+        if self.columns and self.name != "onnx":
+            raise UsageError(f"--columns is for the format onnx, and the format is {self.name}: choose onnx")
+
+
+@dataclass(frozen=True)
+class ModelSource:
+    """A model that can be saved. `stage` writes its files into an empty folder.
+
+    `task` returns the task with the Keras model, if this machine may know it. `trainer` converts the weights of an own trainer.
+    `images` returns the task's images for int8. A personal model has its `client`, and the `shared_manifest` of its version.
+    `clients` are the personal models that are saved with it, in the subfolder `clients`.
+    """
+
+    stage: Callable[[Path], object]
+    note: Callable[[str], None]
+    task: Callable[[], Task] | None = None
+    trainer: "Exporter | None" = None
+    images: "Callable[[TaskSpec], Images] | None" = None
+    client: str | None = None
+    shared_manifest: Manifest | None = None
+    clients: Mapping[str, "ModelSource"] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Saved:
+    """What the exporter has made: the model's own `files`, and how good it is as `int8`.
+
+    `failure` is the error of a trainer's `export`, which is raised only when the weights are in the folder.
+    """
+
+    files: tuple[FileEntry, ...]
+    int8: Int8Document | None = None
+    failure: TaskInvalid | None = None
+
+
+def save_model(source: ModelSource, folder: Path, wanted: Format) -> Saved:
+    """Write a model into a user's folder, in place of an earlier one: all of its files, or none.
+
+    Raises:
+        UsageError: the model has no such format, the folder cannot be written, or a file of the user's is in the way.
+        TaskInvalid: a trainer's `export` fails. The other files are saved.
+    """
+    with update_model_folder(folder) as update:
+        saved = stage_model(source, update.staged, folder, wanted)
+    if saved.failure is not None:
+        raise saved.failure
+    return saved
+
+
+def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format) -> Saved:
+    """Write a model in a format into `staged`, which will become `folder`. Its clients' models get only their own files."""
+    source.stage(staged)
+    model = StagedModel(staged, source.task, source.note)
+    files = model.list_own_files()
+    failure = None
+    if wanted.name == "int8":
+        from edgetrain.sdk.models.int8_download import convert_to_int8
+
+        files, int8 = convert_to_int8(model, source, wanted.pictures)
+        return Saved(files, int8)
+    if source.trainer is not None or (staged / keys.TRAINER_FILE).is_file():
+        failure = _export_with_trainer(model, source.trainer, folder, wanted)
+    elif wanted.name == "keras":
+        _write_keras(model)
+    elif wanted.name == "onnx":
+        _write_onnx(model, wanted)
+    _describe_for_other_programs(model)
+    for client, own in source.clients.items():
+        place = Path("clients", client)
+        failure = stage_model(own, staged / place, folder / place, Format()).failure or failure
+    return Saved(files, failure=failure)
+
+
+def _describe_for_other_programs(model: StagedModel) -> None:
+    """Write what a program needs to know to run the model without Edgetrain."""
+    state_thresholds(model.folder)
+
+
+def _write_keras(model: StagedModel) -> None:
+    """Write `model.keras`, unless it is there: a central training publishes it."""
+    if model.spec.is_standalone:
+        raise UsageError(describe_missing_network(model.spec.task))
+    if (model.folder / keys.KERAS_FILE).is_file():
+        return
+    network = model.load_network()
+    with quiet(), random_state_kept():
+        from edgetrain.tasks.export.keras_files import write_keras_file
+
+        write_keras_file(model.folder / keys.KERAS_FILE, network, model.spec, model.frozen)
+
+
+def _write_onnx(model: StagedModel, wanted: Format) -> None:  # noqa: ARG001
+    """Write `model.onnx`."""
+    if model.spec.is_standalone:
+        raise UsageError(describe_missing_network(model.spec.task))
+    network = model.load_network()
+    with quiet(), random_state_kept():
+        from edgetrain.tasks.export.onnx_files import write_onnx_file
+
+        write_onnx_file(model.folder / keys.ONNX_FILE, network, model.spec, model.frozen)
+
+
+def _export_with_trainer(
+    model: StagedModel, trainer: "Exporter | None", folder: Path, wanted: Format
+) -> TaskInvalid | None:
+    """Let a trainer export its weights, if its code is at hand. Return the error of its `export`, if that fails."""
+    name = model.spec.task
+    if wanted.name == "keras":
+        raise UsageError(without_keras(name))
+    if wanted.columns:
+        raise UsageError(f"task {name} has its own trainer, whose export decides the inputs: leave --columns out")
+    if trainer is not None:
+        return trainer.stage(model.weights, model.folder, folder, needs_onnx=wanted.name == "onnx")
+    if wanted.name == "onnx" and not (model.folder / keys.ONNX_SPEC_FILE).is_file():
+        raise UsageError(without_onnx(f"task {name}", "name its file with --task FILE"))
+    return None

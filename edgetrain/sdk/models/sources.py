@@ -1,0 +1,158 @@
+"""Open a published version, a client's own model or a saved folder for the exporter."""
+
+import shutil
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from edgetrain import keys
+from edgetrain.common.delivery import Delivery
+from edgetrain.common.pieces import sha256_of_file, verified
+from edgetrain.common.whole_files import write_files
+from edgetrain.common.whole_folders import list_files
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.trainers import contents_of
+from edgetrain.errors import TaskChanged, UsageError
+from edgetrain.federated.templates import replace_weights
+from edgetrain.federated.weights import encode
+from edgetrain.sdk.models.exports import Weights, open_exporter, open_saved_exporter
+from edgetrain.sdk.models.registry import stage_version
+from edgetrain.sdk.models.saved_files import (
+    BUCKET,
+    EXPORT_FOLDER,
+    ONNX_FILES,
+    PARTS,
+    find_own_files,
+    find_version_folder,
+    read_record_of,
+)
+from edgetrain.sdk.models.saving import Format, ModelSource, save_model
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.storage.base import ObjectStore, parse_record
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.cloud.federation import Federation
+    from edgetrain.sdk.models.int8_images import Images
+    from edgetrain.sdk.session import Session
+
+#: The files that describe or test the shared weights, or were made from them.
+OF_SHARED_WEIGHTS: Final = (keys.MANIFEST_FILE, keys.KERAS_FILE, keys.ARCHIVE_FILE, *ONNX_FILES)
+
+
+def open_version(session: "Session", manifest: Manifest, typed: str) -> ModelSource:
+    """Return a published version. `typed` is its task's name or file, as the user gave it."""
+    federation = session.federation
+
+    def fetch_images(spec: TaskSpec) -> "Images":
+        from edgetrain.sdk.models.int8_images import fetch_imported_images
+
+        return fetch_imported_images(federation.data, manifest, spec)
+
+    trainer = open_exporter(session, manifest, typed) if manifest.has_trainer else None
+    stage, task = partial(_stage_published, federation, manifest), partial(session.task, typed)
+    return ModelSource(stage, session.reporter.note, task, trainer, fetch_images, shared_manifest=manifest)
+
+
+def download_model(federation: "Federation", manifest: Manifest, folder: Path) -> None:
+    """Write a version's own files into a user's folder, for a caller without a session. Raises as `save_model` does."""
+    save_model(ModelSource(partial(_stage_published, federation, manifest), lambda _note: None), folder, Format())
+
+
+def _stage_published(federation: "Federation", manifest: Manifest, folder: Path) -> None:
+    stage_version(federation, manifest, folder)
+    if (architecture := find_architecture(federation.models, manifest)) is not None:
+        write_files(folder, {keys.ARCHITECTURE_FILE: architecture})
+
+
+def find_architecture(models: ObjectStore, manifest: Manifest) -> bytes | None:
+    """Return the architecture that is stored with a version's program. None: there is none, or the version has its own model."""
+    program_id = manifest.lineage.get("program_id")
+    if program_id is None or any(file.name in (keys.ARCHITECTURE_FILE, keys.KERAS_FILE) for file in manifest.files):
+        return None
+    key = keys.program_file(manifest.task, program_id, keys.ARCHITECTURE_FILE)
+    return None if models.find(key) is None else models.get(key)
+
+
+def personalize(
+    shared: ModelSource, client: str, weights: Callable[[StagedModel], Weights], without: Collection[str] = ()
+) -> ModelSource:
+    """Return a client's own model: the files of the `shared` one, `without` some, with the result of `weights`."""
+
+    def stage(folder: Path) -> None:
+        shared.stage(folder)
+        model = StagedModel(folder, None, shared.note)
+        own = weights(model)
+        files = {keys.WEIGHTS_FILE: encode(own)}
+        if model.frozen is not None:
+            files[keys.MODEL_FILE] = replace_weights(model.frozen, model.spec, own)
+        for name in (*OF_SHARED_WEIGHTS, *without):
+            (folder / name).unlink(missing_ok=True)
+        write_files(folder, files)
+
+    trainer = shared.trainer and replace(shared.trainer, attached=dict)
+    return replace(shared, stage=stage, trainer=trainer, client=client, clients={})
+
+
+def stage_named_files(folder: Path, spec: TaskSpec, delivery: Delivery) -> None:
+    """Write the files that a trainer names into a staged folder, where `edgetrain evaluate` finds them.
+
+    Raises:
+        TaskChanged: one has changed since the training.
+    """
+    for name, file in contents_of(spec.trainer).items():
+        path = folder / BUCKET / keys.trainer_file(spec.task, file.sha256)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        changed = TaskChanged(f"{name} has changed since task {spec.task} was trained: restore it, and save again")
+        with path.open("wb") as copy:
+            copy.writelines(verified(delivery.pieces(file.sha256), file.size, file.sha256, changed))
+
+
+def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> ModelSource:
+    """Return the model in a saved or downloaded folder. `typed` is its task's file, if the user has named one. No cloud is needed.
+
+    Raises:
+        UsageError: the folder has no model.
+    """
+    version = find_version_folder(folder)
+    task = None if typed is None else partial(session.task, typed)
+    trainer = None
+    if typed is not None and (version / keys.TRAINER_FILE).is_file():
+        trainer = open_saved_exporter(session, StagedModel(version, None, session.reporter.note), folder, typed)
+
+    def stage(staged: Path) -> None:
+        for name, (file, sha256) in _list_saved_files(folder, version).items():
+            is_exported = name in ONNX_FILES or name.startswith(f"{EXPORT_FOLDER}/")
+            if trainer is not None and is_exported:
+                continue
+            (staged / name).parent.mkdir(parents=True, exist_ok=True)
+            if file.is_file():
+                shutil.copyfile(file, staged / name)
+            # The copy is checked, because another process may be saving into the folder.
+            if not file.is_file() or sha256 not in (None, sha256_of_file(staged / name)):
+                raise UsageError(f"{file} is missing, or has changed since it was saved: save the model again")
+
+    return ModelSource(stage, session.reporter.note, task, trainer)
+
+
+def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str | None]]:
+    """Return the files that belong to a saved model by name, with the checksums that they have to have. The user's files are left out."""
+    checksums: dict[str, str | None] = {**find_own_files(folder)}
+    checksums |= {name: sha256 for name, sha256 in (read_record_of(folder) or {}).items() if name in PARTS}
+    files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
+    shared = folder.resolve().parent.parent if folder.resolve().parent.name == "clients" else None
+    architectures = [] if shared is None else [shared / keys.ARCHITECTURE_FILE]
+    if (version / keys.MANIFEST_FILE).is_file():
+        manifest = parse_record((version / keys.MANIFEST_FILE).read_bytes(), keys.MANIFEST_FILE, Manifest)
+        if any(Path(entry.name).name != entry.name for entry in manifest.files):
+            raise UsageError(f"{version / keys.MANIFEST_FILE} names a file in another folder: save the model again")
+        files |= {entry.name: (version / entry.name, entry.sha256) for entry in manifest.files}
+        files.setdefault(keys.MANIFEST_FILE, (version / keys.MANIFEST_FILE, None))
+        named = Path(BUCKET, keys.trainer_file(manifest.task, "any")).parent
+        files |= {f"{named}/{name}": (folder / named / name, name) for name in list_files(folder / named)}
+    for bucket in filter(None, (folder, shared)):
+        architectures += bucket.glob(f"{BUCKET}/{keys.program_file('*', '*', keys.ARCHITECTURE_FILE)}")
+    for file in filter(Path.is_file, architectures):
+        files.setdefault(keys.ARCHITECTURE_FILE, (file, None))
+    return files
