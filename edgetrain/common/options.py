@@ -3,7 +3,38 @@
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
-from typing import get_args
+from typing import Final, get_args
+
+#: Keywords of Keras's `fit` and of Flower, each with the keyword that does its job here, or None.
+FOREIGN_KEYWORDS: Final = {
+    "x": "data",
+    "y": "data",
+    "validation_data": "test",
+    "validation_split": "test_share",
+    "verbose": "progress",
+    "callbacks": "on_round",
+    "steps_per_epoch": "steps",
+    "lr": "learning_rate",
+    "local_epochs": "epochs",
+    "local_steps": "steps",
+    "num_epochs": "epochs",
+    "num_rounds": "rounds",
+    "num_server_rounds": "rounds",
+    "num_clients": "clients",
+    "num_supernodes": "clients",
+    "num_partitions": "clients",
+    "fraction_fit": "clients_per_round",
+    "fraction_train": "clients_per_round",
+    "min_fit_clients": "min_clients",
+    "min_train_nodes": "min_clients",
+    "round_timeout": "round_timeout_seconds",
+    **dict.fromkeys(("initial_epoch", "validation_steps", "validation_batch_size", "validation_freq", "sample_weight")),
+    **dict.fromkeys(("fraction_evaluate", "min_evaluate_clients", "min_evaluate_nodes")),
+    **dict.fromkeys(("min_available_clients", "min_available_nodes", "client_fn", "client_app", "client_resources")),
+    **dict.fromkeys(("evaluate_fn", "initial_parameters", "initial_arrays")),
+}
+#: How alike two keywords have to be, from 0 to 1, so that one may be a misspelling of the other.
+MIN_LIKENESS: Final = 0.75
 
 
 @dataclass(frozen=True)
@@ -41,5 +72,7 @@ def list_texts(given: Sequence[str] | str | None) -> tuple[str, ...]:
 
 def suggest_keyword(name: str, known: Collection[str]) -> str | None:
     """Return a question with the known keyword that a program may have meant, such as `label_column` for `label`."""
-    near = get_close_matches(f"{name}_column" if f"{name}_column" in known else name, known, n=1)
+    if name in FOREIGN_KEYWORDS:
+        return f"did you mean {FOREIGN_KEYWORDS[name]}=?" if FOREIGN_KEYWORDS[name] in known else None
+    near = get_close_matches(f"{name}_column" if f"{name}_column" in known else name, known, 1, MIN_LIKENESS)
     return f"did you mean {near[0]}=?" if near else None

@@ -123,7 +123,17 @@ def find_metric(name: str) -> Metric | None:
     if found is not None:
         return found
     kind = next((kind for ending, kind in ENDINGS.items() if name.endswith(ending) and name != ending), None)
-    return None if kind is None else Metric(name.replace("_", " ").capitalize(), kind.is_error, kind.is_share)
+    return None if kind is None else Metric(_title_own_metric(name), kind.is_error, kind.is_share)
+
+
+def _title_own_metric(name: str) -> str:
+    """Return the title of a metric that a task defines. After one of Keras's names, the ending is left out: `acc_share` is "Accuracy"."""
+    words = name.split("_")[:-1]
+    for begin in range(len(words)):
+        last = "_".join(words[begin:])
+        if (known := METRICS.get(SHORT_METRICS.get(last, last))) is not None:
+            return " ".join([*words[:begin], known.title.lower()]).capitalize() if begin else known.title
+    return name.replace("_", " ").capitalize()
 
 
 def is_score(name: str, *, value: float | None = None, classes: int | None = None) -> bool:

@@ -3,28 +3,79 @@
 Importing this module imports TensorFlow.
 """
 
+from collections.abc import Callable
+from functools import cache
 from typing import Any
 from unittest.mock import patch
 
 import keras
-from keras import Sequential, layers
+from keras import Sequential, layers, tree
 
-from edgetrain.tasks.keras_internals import Functional, compiled_with, layers_within, measured_with, set_only_trainable
+from edgetrain.tasks.keras_internals import (
+    Functional,
+    compiled_with,
+    copy_automatic_config,
+    layers_within,
+    measured_with,
+    set_only_trainable,
+    wrapped_arguments,
+    wrapped_function,
+)
 from edgetrain.tasks.pretrained.table import MARK, has_backbone_after_0_5
 
 
 def copy_of(model: Any, example: tuple[int, ...]) -> Any:
-    """Return a new model with the same layers and weights, compiled alike. `example` is the shape of its input."""
+    """Return a new model with the same layers and weights, compiled alike. They share no object. `example` is the shape of its input."""
     with keras.saving.custom_object_scope(own_classes(model)):
         copy = _copied(model)
     if not copy.built or len(copy.weights) < len(model.weights):
         copy(keras.Input(example))
-    if model.compiled and type(model).compile is keras.Model.compile:
-        optimizer, measured = model.optimizer, measured_with(model)
-        copy.compile(
-            optimizer and type(optimizer).from_config(optimizer.get_config()), *compiled_with(model), *measured
-        )
+    _compile_alike(copy, model)
     return with_weights(copy, model)
+
+
+def build_unshared(build: Callable[[], Any], example: tuple[int, ...]) -> Any:
+    """Return the model of a user's function, without the layers, metrics or optimizer that the function takes from outside."""
+    model = build()
+    if {*map(id, layers_within(model))} & {*map(id, layers_within(build()))}:
+        return copy_of(model, example)
+    _compile_alike(model, model)
+    return model
+
+
+def _compile_alike(model: Any, source: Any) -> None:
+    """Compile a model with copies of what `source` is compiled with, if anything."""
+    if source.compiled and type(source).compile is keras.Model.compile:
+        arguments = (source.optimizer, *compiled_with(source), *measured_with(source))
+        model.compile(*(tree.map_structure(_copy_setting, argument) for argument in arguments))
+
+
+def _copy_setting(setting: Any) -> Any:
+    """Return a new optimizer, loss, metric, regularizer or the like, in its first state. Names, numbers and functions stay."""
+    if isinstance(setting, keras.Metric):
+        return _copy_metric(setting)
+    if isinstance(setting, keras.Optimizer | keras.random.SeedGenerator):
+        return type(setting).from_config(setting.get_config())
+    stateless = (keras.Loss, keras.Regularizer, keras.Initializer, keras.constraints.Constraint)
+    return _copy_object(setting) if isinstance(setting, stateless) else setting
+
+
+def _copy_metric(metric: Any) -> Any:
+    """Return a metric with the same settings and variables of its own. Its config may lack the user's functions and arguments."""
+    if type(metric) is keras.metrics.MeanMetricWrapper:
+        return type(metric)(wrapped_function(metric), metric.name, metric.dtype, **wrapped_arguments(metric))
+    twin = object.__new__(type(metric))
+    keras.Metric.__init__(twin, metric.dtype, metric.name)
+    _copy_attributes(metric, twin, skipped=set(vars(twin)))
+    twin.reset_state()
+    return twin
+
+
+def _copy_object(original: Any) -> Any:
+    """Return an object with the same attributes. `copy.copy` would save and load some of Keras's."""
+    twin = object.__new__(type(original))
+    vars(twin).update(vars(original))
+    return twin
 
 
 def with_weights(model: Any, source: Any) -> Any:
@@ -49,7 +100,7 @@ def own_classes(model: Any) -> dict[str, type]:
 
 
 def _copied(layer: Any) -> Any:
-    """Return a new layer with the same settings. A user's layer without state is shared."""
+    """Return a new layer with the same settings."""
     if not isinstance(layer, keras.Layer):  # an operation, such as the comparison that makes a mask
         return type(layer).from_config(layer.get_config())
     if isinstance(layer, keras.Model) and type(layer).call in (Sequential.call, Functional.call):
@@ -60,9 +111,71 @@ def _copied(layer: Any) -> Any:
         and len(layers_within(layer)) == 1
         and (isinstance(layer, layers.Lambda) or own_classes(layer))
     ):
-        return layer
-    config = layer.get_config()
+        return _copy_without_config(layer)
+    try:
+        config = layer.get_config()
+    except NotImplementedError:  # as for a subclass of `Model` that takes arguments
+        return _copy_without_config(layer)
     live = {name: getattr(layer, name, None) for name, value in config.items() if isinstance(value, str | dict)}
     return type(layer).from_config(
-        config | {name: value for name, value in live.items() if callable(value) and not isinstance(value, keras.Layer)}
+        config
+        | {
+            name: _copy_setting(value)
+            for name, value in live.items()
+            if callable(value) and not isinstance(value, keras.Layer)
+        }
     )
+
+
+def _copy_without_config(layer: Any) -> Any:
+    """Return a new layer of the same class with copies of its own attributes. Its `__init__` and `build` do not run."""
+    twin = type(layer).__new__(type(layer))
+    base = keras.Model if isinstance(layer, keras.Model) else keras.Layer
+    base.__init__(twin, name=layer.name, dtype=layer.dtype_policy, autocast=layer.autocast)
+    _copy_attributes(layer, twin, skipped={*vars(twin), *_list_training_attributes()})
+    copy_automatic_config(layer, twin)
+    twin.activity_regularizer = _copy_setting(layer.activity_regularizer)
+    twin.supports_masking = layer.supports_masking
+    twin.input_spec = layer.input_spec
+    twin.built = layer.built
+    return twin
+
+
+def _copy_attributes(original: Any, twin: Any, skipped: set[str]) -> None:
+    """Give `twin` copies of the attributes of `original`. What several attributes hold is copied once."""
+    twins: dict[int, Any] = {}
+
+    def copy_value(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: copy_value(one) for key, one in value.items()}
+        if isinstance(value, list):
+            return [*map(copy_value, value)]
+        if type(value) is tuple:
+            return tuple(map(copy_value, value))
+        if id(value) not in twins:
+            twins[id(value)] = _copy_part(value)
+        return twins[id(value)]
+
+    for name, value in vars(original).items():
+        if name not in skipped and not name.startswith("_self_"):  # TensorFlow's own records
+            setattr(twin, name, copy_value(value))
+
+
+def _copy_part(part: Any) -> Any:
+    """Return a copy of a layer, a variable or a setting."""
+    if isinstance(part, keras.Layer):
+        return _copied(part)
+    if not isinstance(part, keras.Variable):
+        return _copy_setting(part)
+    variable = keras.Variable(part.numpy(), dtype=part.dtype, trainable=part.trainable, name=part.name)
+    variable.regularizer = _copy_setting(part.regularizer)
+    variable.constraint = _copy_setting(part.constraint)
+    return variable
+
+
+@cache
+def _list_training_attributes() -> frozenset[str]:
+    """Return the names of the attributes that `compile` and `fit` give a model."""
+    model = keras.Model(name="probe")
+    model.compile(keras.optimizers.SGD(name="probe"), "mse", metrics=["mae"], jit_compile=False)
+    return frozenset({*vars(model), "history", "stop_evaluating", "stop_predicting"})

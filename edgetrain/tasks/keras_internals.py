@@ -105,6 +105,11 @@ def set_only_trainable(layer: Any, trainable: bool) -> None:
     vars(layer)["_trainable"] = trainable
 
 
+def copy_automatic_config(layer: Any, twin: Any) -> None:
+    """Give a layer's copy the arguments that Keras has recorded for a class without `get_config`, or the fact that it has none."""
+    vars(twin)["_auto_config"] = getattr(layer, "_auto_config", None)
+
+
 def logits_of(output: Tensor) -> Tensor | None:
     """Return the input of the softmax or sigmoid that computed a tensor, if Keras has kept it."""
     return getattr(output, "_keras_logits", None)

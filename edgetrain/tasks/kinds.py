@@ -75,6 +75,11 @@ def loss_named(loss: Any) -> str | None:
     return names.get(_plain(loss))
 
 
+def name_loss(name: str) -> str:
+    """Return the words for a loss that has this name in `task.json`."""
+    return "a custom or combined loss" if name == OWN else f"the loss {name}"
+
+
 def metric_named(metric: Any) -> str | None:
     """Return the name under which a metric is shown, or None if it is unknown: `MeanAbsoluteError` becomes `mean_absolute_error`."""
     names = {_plain(name): name for name in (*METRICS, *SHORT_METRICS)}
@@ -107,6 +112,8 @@ def complaint_about(task: Any) -> str | None:
         if task.is_trainer:
             if metric == "loss" or not isinstance(metric, str) or find_metric(metric) is None:
                 return f"metrics has {metric!r}: expected a name such as {known[0]}, or one that ends in {', '.join(ENDINGS)}"
+            continue
+        if any(metric in head.metrics for head in task.output_heads if isinstance(metric, str)):
             continue
         is_own = isinstance(metric, str) and metric_named(metric) is None and callable(getattr(task, metric, None))
         if is_own and find_metric(metric) is None:

@@ -72,4 +72,6 @@ def format_apart(name: str, one: float, other: float) -> tuple[str, str]:
 def name_metric(name: str) -> str:
     """Return a metric's title as it is written within a sentence: `balanced accuracy`, but `AUC` and `F1 score`."""
     title = metric_of(name).title
+    if name.endswith(("_positives", "_negatives")):
+        title = f"Number of {title.lower()}"
     return title[0].lower() + title[1:] if title[1:2].islower() and name not in OVERLAPS else title

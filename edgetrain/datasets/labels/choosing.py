@@ -37,6 +37,11 @@ def advise_label_places() -> str:
     return f"{option('labels_from')} with {FOLDERS}, {NAMES}, a table that lists the files, or a pattern such as {EXAMPLES}"
 
 
+def advise_forecast() -> str:
+    """Return the option with which logs need no labels, to follow "expected"."""
+    return f"{option('ahead', '1h')}, for example, to forecast a column of logs without labels"
+
+
 @dataclass(frozen=True)
 class LabelSearch:
     """The `files` of a folder that need labels, and its `other_files`. `classes` are the task's, if it exists.
@@ -135,8 +140,9 @@ class LabelSearch:
 
     def _require_one(self, likely: Sequence[Labelling]) -> Labelling:
         if not likely:
+            other = f"; or {advise_forecast()}" if self.are_logs and not self.classes else ""
             raise DataFileInvalid(
-                f"{self.folder} does not show the classes of its files: expected {advise_label_places()}"
+                f"{self.folder} does not show the classes of its files: expected {advise_label_places()}{other}"
             )
         if all(map(likely[0].has_same_classes, likely[1:])):
             return likely[0]

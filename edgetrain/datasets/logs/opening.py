@@ -17,7 +17,7 @@ from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT
 from edgetrain.datasets.arrays.client_files import list_client_files
 from edgetrain.datasets.arrays.copies import SKIPPED_COPIES, find_copies
 from edgetrain.datasets.class_layout import ClassFiles, Layout, sort_files
-from edgetrain.datasets.labels.choosing import DIGITS, advise_label_places
+from edgetrain.datasets.labels.choosing import DIGITS, advise_forecast, advise_label_places
 from edgetrain.datasets.logs.files import Log, Logs
 from edgetrain.datasets.logs.label_columns import is_axis, may_have_classes
 from edgetrain.datasets.logs.sensors import find_sensor_column, find_sensor_files, parse_sensors
@@ -107,7 +107,9 @@ def open_new_logs(folder: Folder) -> Logs:
         return opener.label_by_files(USUAL[0], folder.options.classes)
     if may_be_label and first.has_header and not opener.names_may_be_classes:
         return opener.label_by_column(last)
-    raise DataFileInvalid(f"{first.where} has only measurements, and no column of classes: expected {remedy}")
+    raise DataFileInvalid(
+        f"{first.where} has only measurements, and no column of classes: expected {remedy}; or {advise_forecast()}"
+    )
 
 
 def _find_series(log: Table, places: Sequence[int]) -> str:

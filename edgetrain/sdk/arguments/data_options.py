@@ -18,7 +18,7 @@ def merge_options(data: Any, keywords: Mapping[str, Any]) -> tuple[Any, DataOpti
         UsageError: a keyword is not a data option, or the data are named twice.
     """
     for name in keywords.keys() - {*DATA_OPTIONS}:
-        hint = suggest_keyword(name, DATA_OPTIONS) or "expected those of edgetrain.DataOptions"
+        hint = suggest_keyword(name, (*DATA_OPTIONS, "data", "test")) or "expected those of edgetrain.DataOptions"
         raise UsageError(f"{name} is not an option of the data: {hint}")
     options = DataOptions()
     if isinstance(data, DataOptions):

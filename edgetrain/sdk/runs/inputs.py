@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from edgetrain.common.options import suggest_keyword
+from edgetrain.common.options import FOREIGN_KEYWORDS, suggest_keyword
 from edgetrain.common.text.json_files import name_of, read_json
 from edgetrain.common.text.values import number_of, share_of
 from edgetrain.datasets.options import DATA_OPTIONS
@@ -114,6 +114,8 @@ def _check_names(options: Mapping[str, Any]) -> None:
             )
         known = [*RunOptions.__annotations__, *DATA_OPTIONS]
         hint = suggest_keyword(name, known) or "expected options such as rounds=10, epochs=2"
+        if FOREIGN_KEYWORDS.get(name) in ("data", "test", "progress", "on_round"):  # they are no options of a run
+            hint = f"did you mean {FOREIGN_KEYWORDS[name]}= of `simulate`?"
         raise InvalidRunInput(f"{name} is not an option of a run: {hint} (docs/python.md#run-options)")
 
 

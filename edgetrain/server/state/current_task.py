@@ -15,6 +15,7 @@ from edgetrain.contracts.detectors import COCO_TASK
 from edgetrain.contracts.sample_inputs import SAMPLE_TASK
 from edgetrain.errors import DataInvalid, DataNotFound, TaskNotBuilt
 from edgetrain.server.state.deleted_versions import refuse_deleted_version
+from edgetrain.server.validation.batch_parts import normalises_batches
 from edgetrain.server.validation.data_and_program import check_belong, difference
 from edgetrain.server.validation.validation import describe_score
 from edgetrain.storage.base import ObjectStore, find_record, read_record, write_record
@@ -116,10 +117,10 @@ def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec |
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
-    """Return whether `check_run` chooses among the defaults of the task's current program, or has notes on a run's privacy or score."""
+    """Return whether `check_run` chooses among the defaults of the task's current program, or has notes on a run's privacy, score or batches."""
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
-    if describe_score(wanted, spec):
+    if describe_score(wanted, spec) or normalises_batches(spec):
         return True
     return spec.has_fedsgd or wanted.example_privacy is not None or (spec.has_dp_sgd and bool(wanted.sites))
 

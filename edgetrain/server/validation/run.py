@@ -33,6 +33,7 @@ from edgetrain.federated.privacy.planning import check_delta
 from edgetrain.inputs.declarations import find_settings
 from edgetrain.models.evaluation.kept_thresholds import set_thresholds
 from edgetrain.server.validation import default_masks
+from edgetrain.server.validation.batch_parts import describe_batch_parts
 from edgetrain.server.validation.client_settings import settings_of_run
 from edgetrain.server.validation.combinations import check_combinations
 from edgetrain.server.validation.context import RunContext
@@ -166,6 +167,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     client = settings_of_run(wanted, spec, code)
     check_private_learning(wanted, spec, client)
     notes += describe_scaling(client, wanted.rounds)
+    if not wanted.is_evaluation:
+        notes += tuple(describe_batch_parts(spec, client))
     if client.is_personal:
         refuse_choice_for_own_models(wanted)
     masks_note = None

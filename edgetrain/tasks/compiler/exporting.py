@@ -7,6 +7,7 @@ import keras
 import tensorflow as tf
 
 from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.errors import LayerNotSupported
 from edgetrain.models.detection.centres import BOX_NUMBERS
 from edgetrain.models.runtime import signatures
 from edgetrain.models.runtime.metrics.task_metrics import is_single_logit
