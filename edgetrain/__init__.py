@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
     from edgetrain.sdk.device.public import Device
     from edgetrain.sdk.models.converting import export
+    from edgetrain.sdk.models.encoding import encode, encode_columns
     from edgetrain.sdk.models.evaluating import evaluate
     from edgetrain.sdk.models.predictions import Predictions, predict
     from edgetrain.sdk.runs.public import Run, Training
@@ -70,6 +71,8 @@ __all__ = [
     "datasets",
     "down",
     "draw",
+    "encode",
+    "encode_columns",
     "errors",
     "evaluate",
     "export",
@@ -93,6 +96,8 @@ _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
     "partition": "sdk.data.partitions",
     "predict": "sdk.models.predictions",
+    "encode": "sdk.models.encoding",
+    "encode_columns": "sdk.models.encoding",
     "evaluate": "sdk.models.evaluating",
     "export": "sdk.models.converting",
     "Predictions": "sdk.models.predictions",

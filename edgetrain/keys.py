@@ -163,6 +163,9 @@ THRESHOLDS_FILE: Final = "class_thresholds.json"
 STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
 ACCESS_FILE: Final = "access.json"
+#: In a saved folder: how to use the model without Edgetrain, for people and for their programs.
+USAGE_FILE: Final = "USAGE.md"
+USAGE_FACTS_FILE: Final = "usage.json"
 ONNX_FILE: Final = "model.onnx"
 ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test

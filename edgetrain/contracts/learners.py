@@ -110,6 +110,6 @@ class LearnerSpec(Contract):
 def describe_missing_network(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
     return (
-        f"task {task} has trees, which have no form for Keras, PyTorch, ONNX or int8: use `predict`, or the model.tflite that "
-        f"`edgetrain models download {task}` writes"
+        f"task {task} has trees, which have no form for Keras, PyTorch or int8: use `predict`, or save them in the format onnx, "
+        "which adds a model.onnx to their model.tflite"
     )

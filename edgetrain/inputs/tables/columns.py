@@ -15,7 +15,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import TOO_LARGE_NUMBER, distinct, find_proven_marks
 from edgetrain.inputs.tables.dates import DAY, LOCAL, YEAR, parse_zone
 from edgetrain.inputs.tables.marks import MarkRule
-from edgetrain.inputs.tables.table import Table
+from edgetrain.inputs.tables.table import Table, table_of_frame
 from edgetrain.inputs.tables.values import DateRule, for_gaps, read_categories, read_numbers, read_seconds, read_words
 
 #: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
@@ -261,15 +261,18 @@ class Columns:
         )
 
     def encode(
-        self, table: Table, places: Sequence[int] | None = None, *, alone: bool = False
+        self, table: Table | Any, places: Sequence[int] | None = None, *, alone: bool = False
     ) -> npt.NDArray[np.float32]:
         """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
 
-        With `alone`, which is for predictions, each row is read as it would be without the others.
+        A DataFrame is read as for a prediction: each row as it would be without the others. `alone` does this for an import's table.
+        `edgetrain.encode` takes a model's folder instead of its columns, and also files and dicts.
 
         Raises:
             DataFileInvalid: a column is missing, a cell does not fit its column, or there are too many rows of text.
         """
+        if not isinstance(table, Table):
+            return self.encode(self._read_frame(table), places, alone=True)
         places = places or [table.place(name, "all of the task's columns") for name in self.names]
         if len(table) * self.text_inputs > MAX_TEXT_INPUTS:
             raise DataFileInvalid(
@@ -290,6 +293,13 @@ class Columns:
             if not (finite := np.isfinite(x[:, begin - inputs.shape[1] - column.gaps])).all():
                 raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: {TOO_LARGE_NUMBER}")
         return x
+
+    def _read_frame(self, frame: Any) -> Table:
+        if not hasattr(frame, "columns") or not hasattr(frame, "iloc"):
+            raise DataFileInvalid(
+                f"the rows are {type(frame).__name__}: expected a DataFrame; `edgetrain.encode` takes other forms"
+            )
+        return replace(table_of_frame("the DataFrame", frame), missing={text.lower() for text in self.missing})
 
 
 def name_category(column: str, value: str) -> str:

@@ -98,6 +98,13 @@ def find_own_files(folder: Path) -> dict[str, str]:
     return {name: sha256 for name, sha256 in recorded.items() if _has_content(folder / name, sha256)}
 
 
+def list_staying_files(folder: Path, staged: Path) -> list[str]:
+    """Return Edgetrain's files in a folder if it has the model that is `staged`. Its other formats then stay."""
+    own = find_own_files(folder)
+    defining = _hash_present(staged, DEFINING_FILES)
+    return [*own] if all(own.get(name) == defining.get(name) for name in DEFINING_FILES) else []
+
+
 def read_record_of(folder: Path) -> dict[str, str] | None:
     """Return the checksums with which a folder's files were written, by relative path. None: it has no record.
 

@@ -114,17 +114,22 @@ def stage_model(source: ModelSource, staged: Path, folder: Path, wanted: Format)
     elif wanted.name == "keras":
         _write_keras(model)
     elif wanted.name == "onnx":
-        _write_onnx(model, wanted)
-    _describe_for_other_programs(model)
+        from edgetrain.sdk.models.onnx_forms import write_onnx
+
+        write_onnx(model, by_column=wanted.columns)
+    _describe_for_other_programs(model, folder)
     for client, own in source.clients.items():
         place = Path("clients", client)
         failure = stage_model(own, staged / place, folder / place, Format()).failure or failure
     return Saved(files, failure=failure)
 
 
-def _describe_for_other_programs(model: StagedModel) -> None:
+def _describe_for_other_programs(model: StagedModel, folder: Path) -> None:
     """Write what a program needs to know to run the model without Edgetrain."""
+    from edgetrain.sdk.models.usage.writing import write_usage
+
     state_thresholds(model.folder)
+    write_usage(model, folder)
 
 
 def _write_keras(model: StagedModel) -> None:
@@ -138,17 +143,6 @@ def _write_keras(model: StagedModel) -> None:
         from edgetrain.tasks.export.keras_files import write_keras_file
 
         write_keras_file(model.folder / keys.KERAS_FILE, network, model.spec, model.frozen)
-
-
-def _write_onnx(model: StagedModel, wanted: Format) -> None:  # noqa: ARG001
-    """Write `model.onnx`."""
-    if model.spec.is_standalone:
-        raise UsageError(describe_missing_network(model.spec.task))
-    network = model.load_network()
-    with quiet(), random_state_kept():
-        from edgetrain.tasks.export.onnx_files import write_onnx_file
-
-        write_onnx_file(model.folder / keys.ONNX_FILE, network, model.spec, model.frozen)
 
 
 def _export_with_trainer(

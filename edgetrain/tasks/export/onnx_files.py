@@ -1,6 +1,5 @@
 """Export a published version for ONNX runtimes. Importing this module imports TensorFlow."""
 
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
@@ -8,13 +7,13 @@ import keras
 import numpy as np
 import tensorflow as tf
 
-from edgetrain.common.installation import install_command
 from edgetrain.common.quiet import quiet
 from edgetrain.common.whole_files import stage_file
 from edgetrain.contracts import TaskSpec, TensorSpec
-from edgetrain.errors import ExtraMissing, ProgramInvalid
+from edgetrain.errors import ProgramInvalid
 from edgetrain.models.inference.onnx_model import load_onnx_runtime
 from edgetrain.tasks.export.keras_files import compare_outputs
+from edgetrain.tasks.export.packages import require_onnx_packages
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.pretrained.kernel_grids import fits_half
 from edgetrain.tasks.pretrained.table import has_backbone_after_0_5
@@ -32,9 +31,7 @@ def write_onnx_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None
         ExtraMissing: the packages for the conversion are not installed.
         ProgramInvalid: the file would not run, or give other results.
     """
-    missing = next((name for name in CONVERTERS if find_spec(name) is None), None)
-    if missing is not None:
-        raise ExtraMissing(f"exporting to ONNX needs {missing}, which is not installed: {install_command()}")
+    require_onnx_packages(CONVERTERS)
     onnxruntime = load_onnx_runtime()
     with quiet(), stage_file(path) as fresh:
         export_graph(model, spec.x, fresh)

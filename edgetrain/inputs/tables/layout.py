@@ -1,0 +1,100 @@
+"""The place of each column among an example's numbers, and the names and types of an ONNX model that takes the columns."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.text.names import plain
+from edgetrain.contracts import Kind, TaskSpec
+from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
+from edgetrain.inputs.tables.matching import find_columns
+
+#: The meanings of the outputs, which are also their names unless a column has one of these.
+CLASSES: Final = "classes"
+PROBABILITIES: Final = "probabilities"
+VALUES: Final = "values"
+#: The producer's name in such a model's file.
+COLUMNS_PRODUCER: Final = "edgetrain columns"
+#: Stands for any category that a task does not know.
+UNKNOWN_TEXT: Final = "(unknown)"
+
+
+@dataclass(frozen=True)
+class ColumnInput:
+    """The graph's input for a column, which becomes `width` numbers of an example, from `begin` on."""
+
+    column: Column
+    name: str
+    begin: int
+    width: int
+
+    @property
+    def is_encoded(self) -> bool:
+        """Whether the caller has to encode the column, because a graph cannot read dates and text."""
+        return not isinstance(self.column, Number | Category)
+
+    @property
+    def dtype(self) -> str:
+        """The input's type in NumPy. Numbers have the type in which predictions read them."""
+        if self.is_encoded:
+            return "float32"
+        return "float64" if isinstance(self.column, Number) else "object"
+
+    @property
+    def shape(self) -> tuple[int, ...]:
+        """The shape of one row."""
+        return (self.width,) if self.is_encoded else ()
+
+
+def find_input_columns(spec: TaskSpec) -> Columns | None:
+    """Return the columns of a model whose example is a table's row, and None for any other."""
+    return find_columns(spec) if len(spec.x.shape) == 1 else None
+
+
+def list_inputs(columns: Columns) -> list[ColumnInput]:
+    """Return an input for each column, under its name. An empty name, or that of a column which is used twice, gets an underscore."""
+    inputs = list[ColumnInput]()
+    taken = {"", *columns.names}
+    seen = {""}
+    begin = 0
+    for column in columns.columns:
+        name = _find_free_name(column.name, taken) if column.name in seen else column.name
+        taken.add(name)
+        seen.add(name)
+        width = len(column.scales) + column.gaps
+        inputs.append(ColumnInput(column, name, begin, width))
+        begin += width
+    return inputs
+
+
+def name_outputs(kind: Kind, inputs: Sequence[ColumnInput]) -> dict[str, str]:
+    """Return the name of each output by its meaning, in their order. One that an input has, too, gets an underscore."""
+    meanings = {"regression": [VALUES], "multilabel": [PROBABILITIES]}.get(kind, [CLASSES, PROBABILITIES])
+    taken = {one.name for one in inputs}
+    return {meaning: _find_free_name(meaning, taken) for meaning in meanings}
+
+
+def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
+    """Return the graph's inputs that stand for the encoded examples `x`: numbers, the known spellings of categories, and the rest."""
+    inputs = {}
+    for one in list_inputs(columns):
+        column, own = one.column, x[:, one.begin : one.begin + one.width]
+        if isinstance(column, Number):
+            is_gap = own[:, -1] != 0 if column.gaps else False
+            inputs[one.name] = np.where(is_gap, np.nan, own[:, 0].astype(np.float64))
+        elif isinstance(column, Category):
+            unknown = _find_free_name(UNKNOWN_TEXT, {plain(str(value)) for value in column.values})
+            texts = np.array([unknown, *map(str, column.values), ""], object)
+            inputs[one.name] = texts[(own @ np.arange(1, one.width + 1, dtype=np.float32)).astype(np.intp)]
+        else:
+            inputs[one.name] = np.ascontiguousarray(own)
+    return inputs
+
+
+def _find_free_name(name: str, taken: Collection[str]) -> str:
+    while name in taken:
+        name += "_"
+    return name

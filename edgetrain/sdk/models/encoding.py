@@ -1,0 +1,70 @@
+"""`edgetrain.encode`: turn raw input into what a model's files take."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Unpack
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.common.text.option_words import as_flag
+from edgetrain.datasets.tables.frames import convert_to_table, is_named
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.layout import find_input_columns, split_by_column
+from edgetrain.models.inference.predictor import Predictor
+from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.models.inputs import read_parts
+from edgetrain.sdk.models.predictions import open_predictor
+from edgetrain.sdk.wording.boundary import word_for_python
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.arguments.keywords import PredictOptions
+
+
+@word_for_python()
+def encode(model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]") -> npt.NDArray[np.float32]:
+    """Return the examples that `predict` gives to a model: the input of its `model.tflite`, its `model.keras`, or an ONNX `input`.
+
+    There is one for each of `predict`'s answers, in their order: for each row of a table, or each window of a log.
+
+    Args:
+        model: The folder of a saved result or a downloaded version.
+        rows: As for `predict`, such as a DataFrame or a file.
+        **options: As for `predict`.
+
+    Raises:
+        UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
+    """
+    return _encode(open_predictor(model)[0], attach_options(rows, options))
+
+
+@word_for_python()
+def encode_columns(
+    model: str | Path, rows: "RowsLike", **options: "Unpack[PredictOptions]"
+) -> dict[str, npt.NDArray[Any]]:
+    """Return the inputs of a `model.onnx` that takes a table's columns, by name: for `session.run(None, inputs)`.
+
+    Dates and text are encoded. Numbers and categories are read as by `predict`, whatever their spelling. The arguments are those of
+    `encode`.
+
+    Raises:
+        UsageError: As for `encode`, or the model has no columns.
+    """
+    predictor = open_predictor(model)[0]
+    columns = predictor.spec and find_input_columns(predictor.spec)
+    if columns is None:
+        raise UsageError(f"task {predictor.interface.task} has no columns: expected `edgetrain.encode` for its `input`")
+    return split_by_column(columns, _encode(predictor, attach_options(rows, options)))
+
+
+def _encode(predictor: Predictor, data: Any) -> npt.NDArray[np.float32]:
+    columns = predictor.spec and find_input_columns(predictor.spec)
+    if columns is not None and predictor.form is None and is_named(data):  # a Keras model that was given DataFrames
+        return columns.encode(convert_to_table(f"the {type(data).__name__}", data), alone=True)
+    encoder = predictor.encoder
+    batches = (batch for part in read_parts(encoder, data).parts for batch in encoder.encode(part.inputs, as_flag))
+    arrays = [
+        batch.x if isinstance(batch.x, np.ndarray) else np.stack([batch.x[row] for row in range(len(batch))])
+        for batch in batches
+    ]
+    return np.concatenate(arrays, dtype=np.float32)

@@ -1,0 +1,54 @@
+"""Write a staged model's `model.onnx`: with the one `input` of its other files, or with an input for each column of a table."""
+
+from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.common.random_state import random_state_kept
+from edgetrain.common.whole_files import write_files
+from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.layout import find_input_columns
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.tasks.export.packages import require_onnx_packages
+
+
+def write_onnx(model: StagedModel, *, by_column: bool | None) -> None:
+    """Write the file. With `by_column` None, it takes columns if the model has any.
+
+    Raises:
+        UsageError: the model cannot take columns, or see `StagedModel.load_network`.
+        ExtraMissing: the packages for ONNX are not installed.
+        ProgramInvalid: the file would not run, or give other results than `predict`.
+    """
+    spec, frozen, path = model.spec, model.frozen, model.folder / keys.ONNX_FILE
+    columns = _choose_columns(model, by_column=by_column)
+    if not spec.is_standalone:
+        network = model.load_network()
+        with quiet(), random_state_kept():
+            from edgetrain.tasks.export.onnx_files import write_onnx_file
+
+            write_onnx_file(path, network, spec, frozen)
+        if columns is None:
+            return
+    if frozen is None:
+        raise UsageError(f"task {spec.task} has no {keys.MODEL_FILE}, against which {keys.ONNX_FILE} is checked")
+    require_onnx_packages(("onnx", "onnxruntime"))
+    from edgetrain.tasks.export.tables.graphs import export_by_column, export_trees
+
+    if columns is None:
+        body = export_trees(spec, model.weights, frozen)
+    else:
+        body = export_by_column(spec, columns, model.weights if spec.is_standalone else path.read_bytes(), frozen)
+    write_files(model.folder, {keys.ONNX_FILE: body})
+
+
+def _choose_columns(model: StagedModel, *, by_column: bool | None) -> Columns | None:
+    """Return the columns that the graph takes, or None for one `input`."""
+    columns = find_input_columns(model.spec)
+    if by_column and columns is None:
+        raise UsageError(
+            f"--columns is for a model of a table, and task {model.spec.task} has no columns: leave it out, and see "
+            f"{keys.USAGE_FILE} for the numbers of its `input`"
+        )
+    if by_column is None and model.frozen is None:  # it has no `predict` whose answers a graph could give
+        return None
+    return None if by_column is False else columns

@@ -1,0 +1,1 @@
+"""The description, in a model's folder, of how to use its files without Edgetrain."""

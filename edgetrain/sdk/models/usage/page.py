@@ -1,0 +1,171 @@
+"""Write `USAGE.md`, which says how to use a model's files without Edgetrain, and the `usage.json` that its code reads."""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.contracts import TaskSpec
+from edgetrain.inputs.declarations import find_served_settings
+from edgetrain.inputs.tables.layout import CLASSES, PROBABILITIES, VALUES
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.runtime.frozen_model import LOGITS
+from edgetrain.sdk.models.usage import programs, wording
+from edgetrain.sdk.models.usage.facts import ModelFiles, collect_facts
+
+Facts = Mapping[str, Any]
+
+
+def describe_usage(spec: TaskSpec, files: ModelFiles) -> dict[str, bytes]:
+    """Return both files, for a model that is no detector."""
+    facts = collect_facts(spec, files)
+    sections = [f"# How to use the model {spec.task}", wording.INTRODUCTION]
+    if files.takes_columns:
+        sections += _describe_column_graph(facts)
+    sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(facts)]
+    sections += ["## Code", wording.CODE, _fence(*_list_shared_code(facts)), *_describe_runtimes(files)]
+    page = "\n\n".join(section.strip() for section in sections)
+    return {
+        keys.USAGE_FILE: f"{page}\n".encode(),
+        keys.USAGE_FACTS_FILE: json.dumps(facts, indent=1, ensure_ascii=False).encode(),
+    }
+
+
+def _describe_column_graph(facts: Facts) -> Iterator[str]:
+    """Yield the section on a `model.onnx` that takes the columns."""
+    columns, outputs = facts["columns"], facts["onnx_outputs"]
+    kinds = {column["kind"] for column in columns}
+    yield f"## {keys.ONNX_FILE} takes your columns"
+    if kinds <= {"number", "category"}:
+        yield _fence(_write_first_call(facts))
+    types = {"number": "float64 [rows]", "category": "string [rows]"}
+    rows = [
+        (_quote(one["onnx_input"]), types.get(one["kind"], f"float32 [rows, {one['count']}]"), one["kind"])
+        for one in columns
+    ]
+    yield _tabulate(("input", "type", "column"), rows)
+    yield from (text for kind, text in wording.GRAPH_INPUTS.items() if kinds & {*kind})
+    shape = ", ".join(map(str, ["rows", *facts["steps"]]))
+    rows = [
+        (
+            _quote(name),
+            f"string [{shape}]" if meaning == CLASSES else f"float64 [{shape}, {len(facts['labels'])}]",
+            wording.GRAPH_OUTPUTS[meaning],
+        )
+        for meaning, name in outputs.items()
+    ]
+    yield _tabulate(("output", "type", "content"), rows)
+
+
+def _write_first_call(facts: Facts) -> str:
+    """Return a whole program that asks the graph about one row."""
+    lines = ["import numpy as np", "import onnxruntime", "", "inputs = {"]
+    for column in facts["columns"]:
+        cells = f"[{next(iter(column['values']), '')!r}], object" if column["kind"] == "category" else "[0.0]"
+        lines.append(f"    {column['onnx_input']!r}: np.array({cells}),")
+    return "\n".join([*lines, "}", f'print(onnxruntime.InferenceSession("{keys.ONNX_FILE}").run(None, inputs))'])
+
+
+def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
+    yield wording.EXAMPLES.format(shape=", ".join(map(str, facts["shape"])))
+    if "columns" in facts:
+        rows = [(_name_positions(one), _quote(one["name"]), _describe_numbers(one)) for one in facts["columns"]]
+        yield _tabulate(("positions", "column", "numbers"), rows)
+        kinds = {column["kind"] for column in facts["columns"]}
+        yield from (text for kind, text in wording.FORMULAS.items() if kind in kinds)
+        yield wording.GAPS
+    elif (windows := facts.get("windows")) is not None:
+        yield wording.WINDOWS.format(**{**windows, "channels": _list(windows["channels"])})
+        if windows["has_calendar"]:
+            yield wording.CALENDAR
+        if windows["ahead"]:
+            yield wording.FORECAST.format(**windows)
+        yield wording.IRREGULAR_LOGS
+    else:
+        interface = describe_interface(spec)
+        yield wording.OTHER_INPUTS.get(find_served_settings(interface).kind, wording.ARRAYS)
+        if interface.x_range is not None:
+            yield "The numbers are from {:g} to {:g}.".format(*interface.x_range)
+
+
+def _name_positions(column: Facts) -> str:
+    first, count = column["first"], column["count"]
+    return f"{first} to {first + count - 1}" if count > 1 else str(first) if count else "none"
+
+
+def _describe_numbers(column: Facts) -> str:
+    """Say what a column's numbers are, in their order."""
+    if column["kind"] == "number":
+        unit = f" without {_quote(column['unit'])}" if column["unit"] else ""
+        gap = "it may not be a gap" if column["mean"] is None else f"{column['mean']!r} for a gap"
+        numbers = f"the number{unit} ({gap})"
+    elif column["kind"] == "category":
+        numbers = f"one for each category: {_list(column['values'])}"
+    elif column["kind"] == "date":
+        year = f"the years ({column['mean']!r} for a gap)"
+        parts = (year if part == "year" else f"sine and cosine of the {part}" for part in column["parts"])
+        zone = "" if column["zone"] in (None, "local") else f" in the zone {column['zone']}"
+        numbers = f"a date{zone}: {', '.join(parts)}"
+    else:
+        numbers = f"a text's {column['buckets']} buckets"
+    return f"{numbers}; then 1 for a gap, else 0" if column["gaps"] else numbers
+
+
+def _describe_output(facts: Facts) -> Iterator[str]:
+    yield wording.OUTPUTS[facts["kind"], facts["output"] == LOGITS].format(output=facts["output"])
+    if facts["steps"]:
+        yield f"An example has such numbers for each of its steps, which have the shape {[*facts['steps']]}."
+    yield f"The labels are, in this order: {_list(facts['labels'])}."
+    if facts["kind"] == "classification":
+        thresholds = facts["thresholds"]
+        yield wording.MOST_LIKELY if thresholds is None else wording.THRESHOLDS.format(", ".join(map(repr, thresholds)))
+
+
+def _list_shared_code(facts: Facts) -> Iterator[str]:
+    """Yield the code that defines `encode`, `answer` and some `rows`."""
+    yield programs.LOAD
+    if "columns" in facts:
+        kinds = [kind for kind in programs.BY_KIND if any(column["kind"] == kind for column in facts["columns"])]
+        yield from (programs.CELLS, *(programs.BY_KIND[kind] for kind in kinds))
+        yield programs.TABLE.format(", ".join(f'"{kind}": encode_{kind}' for kind in kinds))
+    else:
+        yield programs.WINDOWS if "windows" in facts else programs.ARRAYS
+    are_logits = facts["output"] == LOGITS
+    if facts["kind"] == "classification":
+        steps = [programs.SOFTMAX if are_logits else programs.COMPLEMENT, programs.DECISION]
+    elif facts["kind"] == "multilabel":
+        steps = [programs.SIGMOID if are_logits else "", programs.RETURN.format(PROBABILITIES)]
+    else:
+        steps = [programs.RETURN.format(VALUES)]
+    yield "\n".join(step.strip("\n") for step in (programs.ANSWER, *steps) if step)
+
+
+def _describe_runtimes(files: ModelFiles) -> Iterator[str]:
+    """Yield a heading and a program for each model in the folder."""
+    runtimes = (
+        (keys.ONNX_FILE, "ONNX Runtime", programs.ONNX_WITH_COLUMNS if files.takes_columns else programs.ONNX),
+        (keys.KERAS_FILE, "Keras", programs.KERAS),
+        (keys.MODEL_FILE, "LiteRT", programs.LITERT),
+    )
+    for name, runtime, program in runtimes:
+        if name in files.names:
+            yield from (f"### {runtime}", _fence(program))
+
+
+def _fence(*pieces: str) -> str:
+    code = "\n\n".join(piece.strip("\n") for piece in pieces)
+    return f"```python\n{code}\n```"
+
+
+def _tabulate(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in (header, ["---"] * len(header), *rows))
+
+
+def _list(texts: Sequence[Any]) -> str:
+    return ", ".join(_quote(str(text)) for text in texts)
+
+
+def _quote(text: str) -> str:
+    """Return a user's text as a string of JSON in backticks, with escapes for what would end these or a table's cell."""
+    escaped = json.dumps(text, ensure_ascii=False).replace("`", "\\u0060").replace("|", "\\u007c")
+    return f"`{escaped}`"

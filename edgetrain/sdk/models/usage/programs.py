@@ -1,0 +1,257 @@
+"""The Python code in `USAGE.md`. It needs only NumPy and a runtime, and tests hold it equal to `predict`."""
+
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.inputs.tables import words
+
+LOAD: Final = f"""
+import json
+import numpy as np
+
+with open("{keys.USAGE_FACTS_FILE}", encoding="utf-8") as file:
+    usage = json.load(file)
+"""
+
+CELLS: Final = """
+import re
+import unicodedata
+
+def read_text(cell):
+    if isinstance(cell, float):
+        return "" if cell != cell else f"{cell:.15g}"
+    return "" if cell is None else str(cell).strip()
+
+def plain(text):
+    text = re.sub(r"[\\u00ad\\u200b-\\u200f\\u2060\\ufeff]", "", text)
+    return " ".join(unicodedata.normalize("NFKC", text).casefold().split())
+
+def to_number(text):
+    try:
+        return float(text)
+    except ValueError:
+        return None
+
+def is_gap(cell):
+    text = read_text(cell).lower()
+    if text in ("none", "nil", *usage["gap_texts"]) or to_number(text) in usage["gap_numbers"]:
+        return True
+    return re.fullmatch(usage["gap_pattern"], text) is not None
+"""
+
+NUMBER: Final = """
+def read_number(cell, column):
+    if isinstance(cell, str):
+        cell = cell.replace(column["unit"], "", 1).strip()
+    if is_gap(cell):
+        return np.nan
+    if not isinstance(cell, str):
+        return float(cell)
+    if plain(cell) in usage["yes_and_no"]:
+        return usage["yes_and_no"][plain(cell)]
+    if column["decimal"] == "," or column["thousands"] == ".":
+        return read_number(float(cell.replace(".", "").replace(",", ".")), column)
+    return float(cell.replace(",", "") if column["thousands"] else cell)
+
+def encode_number(cell, column):
+    number = read_number(cell, column)
+    if np.isnan(number) and column["mean"] is None:
+        raise ValueError(f"{column['name']} may not be missing")
+    return [column["mean"], 1] if np.isnan(number) else [number, 0]
+"""
+
+CATEGORY: Final = """
+def encode_category(cell, column):
+    text, gap = plain(read_text(cell)), len(column["values"]) + 1
+    code = column["word_codes"].get(text) or dict(column["number_codes"]).get(to_number(text.replace(",", ".")))
+    if code is None and re.fullmatch(usage["gap_pattern"], text):
+        code = gap
+    return [code == position for position in range(1, gap + 1)]
+"""
+
+DATE: Final = """
+from datetime import datetime, time
+
+def encode_date(cell, column):
+    seconds = None
+    if not is_gap(cell):
+        text = read_text(cell)
+        is_time = re.match(r"\\d\\d:", text)
+        moment = datetime.fromisoformat(f"2000-01-01 {text}" if is_time else text)
+        if moment.tzinfo and column["zone"] not in (None, "local"):
+            moment = moment.astimezone(time.fromisoformat("00:00" + column["zone"]).tzinfo)
+        seconds = (moment.replace(tzinfo=None) - datetime(2000, 1, 1)).total_seconds()
+    periods = {"hour": 86400, "weekday": 7 * 86400, "season": 365.2425 * 86400}
+    numbers = []
+    for part in column["parts"]:
+        if part == "year":
+            numbers.append(column["mean"] if seconds is None else seconds / periods["season"])
+        elif seconds is None:
+            numbers += [0, 0]
+        else:
+            angle = 2 * np.pi * seconds / periods[part]
+            numbers += [np.sin(angle), np.cos(angle)]
+    return [*numbers, seconds is None]
+"""
+
+TEXT: Final = f"""
+import zlib
+
+def classify(character):
+    group = unicodedata.category(character)[0]
+    if group in "LN":
+        return "u" if re.match(r"{words.UNSPACED.pattern}", character) else "w"
+    return "m" if group == "M" else " " if character == " " else "s"
+
+def split_words(text):
+    if re.fullmatch(r"{words.NUMBER.pattern}", text) and np.isfinite(float(text)):
+        text = read_text(float(text) + 0.0)
+    text = re.sub(r"{words.DROPPED.pattern}", "", plain(text).upper().lower())
+    text = unicodedata.normalize("NFC", text.replace("\\u03c2", "\\u03c3").replace("\\u2019", "'"))
+    last = None
+    for match in re.finditer(r"{words.TOKEN.pattern}", "".join(map(classify, text))):
+        begin, end = match.span()
+        yield text[begin:end]
+        if match[0][0] == "u":
+            if last and last.end() == begin:
+                yield text[last.start() : end]
+            last = match
+        elif end - begin >= {words.STEM}:
+            yield text[begin : begin + {words.STEM}] + "-"
+
+def encode_text(cell, column):
+    numbers = np.zeros(column["buckets"] + 1)
+    if is_gap(cell):
+        numbers[-1] = 1
+    elif buckets := {{zlib.crc32(word.encode()) % column["buckets"] for word in split_words(read_text(cell))}}:
+        numbers[list(buckets)] = 1 / np.sqrt(len(buckets))
+    return numbers
+"""
+
+#: A column's kind -> the functions that encode one of its cells.
+BY_KIND: Final = {"number": NUMBER, "category": CATEGORY, "date": DATE, "text": TEXT}
+
+#: Its field is the entries of a dict of those functions.
+TABLE: Final = """
+def encode_column(rows, column):
+    encode_cell = {{{}}}[column["kind"]]
+    numbers = np.array([encode_cell(row[column["name"]], column) for row in rows], np.float32)
+    return numbers[:, : column["count"]]  # the last one marks a gap, and only some columns have it
+
+def encode(rows):
+    return np.hstack([encode_column(rows, column) for column in usage["columns"]])
+
+rows = usage["example"]  # or csv.DictReader's rows, or frame.to_dict("records")
+"""
+
+WINDOWS: Final = """
+from datetime import datetime
+
+def encode(rows):
+    windows = usage["windows"]
+    samples = [[float(row[name]) for name in windows["channels"]] for row in rows]
+    if windows["has_calendar"]:
+        for sample, row in zip(samples, rows):
+            moment = datetime.fromisoformat(str(row[windows["time_column"]]))
+            sample.append(24 * moment.weekday() + moment.hour + moment.minute / 60 + moment.second / 3600)
+    starts = range(0, len(samples) - windows["length"] + 1, windows["hop"])
+    return np.array([samples[start : start + windows["length"]] for start in starts], np.float32)
+
+rows = usage["example"] * usage["windows"]["length"]  # or csv.DictReader's rows
+"""
+
+ARRAYS: Final = """
+def encode(rows):
+    return np.asarray(rows, np.float32).reshape(-1, *usage["shape"])
+
+rows = np.zeros([1, *usage["shape"]])
+"""
+
+ANSWER: Final = """
+def answer(output):
+    values = np.asarray(output, np.float64).reshape(len(output), *usage["steps"], -1)
+"""
+SIGMOID: Final = """
+    values = np.exp(-np.logaddexp(0, -values))
+"""
+SOFTMAX: Final = """
+    if values.shape[-1] < len(usage["labels"]):
+        values = np.concatenate([0 * values, values], -1)
+    values = np.exp(values - values.max(-1, keepdims=True))
+    values /= values.sum(-1, keepdims=True)
+"""
+COMPLEMENT: Final = """
+    if values.shape[-1] < len(usage["labels"]):
+        values = np.concatenate([1 - values, values], -1)
+"""
+DECISION: Final = """
+    thresholds = np.array(usage["thresholds"] or [1] * values.shape[-1])
+    order = np.argsort(thresholds, kind="stable")
+    best = order[(values / thresholds)[..., order].argmax(-1)]
+    return {"classes": np.array(usage["labels"])[best], "probabilities": values}
+"""
+#: Its field is the name of the answers.
+RETURN: Final = """
+    return {{"{}": values}}
+"""
+
+ONNX_WITH_COLUMNS: Final = f"""
+import onnxruntime
+
+session = onnxruntime.InferenceSession("{keys.ONNX_FILE}")
+
+def make_input(rows, column):
+    cells = [row[column["name"]] for row in rows]
+    if column["kind"] == "number":
+        return np.array([read_number(cell, column) for cell in cells], np.float64)
+    if column["kind"] == "category":
+        return np.array([read_text(cell) for cell in cells], object)
+    return encode_column(rows, column)
+
+def predict(rows):
+    inputs = {{column["onnx_input"]: make_input(rows, column) for column in usage["columns"]}}
+    return dict(zip(usage["onnx_outputs"], session.run(None, inputs)))
+
+print(predict(rows))
+"""
+
+ONNX: Final = f"""
+import onnxruntime
+
+session = onnxruntime.InferenceSession("{keys.ONNX_FILE}")
+
+def predict(rows):
+    return answer(session.run(None, {{"input": encode(rows)}})[0])
+
+print(predict(rows))
+"""
+
+KERAS: Final = f"""
+import keras
+
+model = keras.models.load_model("{keys.KERAS_FILE}", compile=False)
+
+def predict(rows):
+    return answer(model.predict(encode(rows), verbose=0))
+
+print(predict(rows))
+"""
+
+LITERT: Final = f"""
+from ai_edge_litert.interpreter import Interpreter
+
+interpreter = Interpreter("{keys.MODEL_FILE}")
+interpreter.allocate_tensors()
+(source,) = interpreter.get_input_details()
+(target,) = [one for one in interpreter.get_output_details() if one["name"] == usage["output"]]
+
+def predict(rows):
+    outputs = []
+    for example in encode(rows):
+        interpreter.set_tensor(source["index"], example.reshape(source["shape"]))
+        interpreter.invoke()
+        outputs.append(interpreter.get_tensor(target["index"])[0])
+    return answer(outputs)
+
+print(predict(rows))
+"""

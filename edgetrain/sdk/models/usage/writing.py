@@ -1,0 +1,43 @@
+"""Add `USAGE.md` and `usage.json` to a staged model."""
+
+from pathlib import Path
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.common.whole_files import write_files
+from edgetrain.errors import ProgramInvalid
+from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
+from edgetrain.models.runtime.frozen_model import FrozenModel
+from edgetrain.sdk.models.saved_files import list_staying_files
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.models.usage.facts import ModelFiles
+from edgetrain.sdk.models.usage.page import describe_usage
+
+#: An ONNX file names its producer within so many bytes.
+HEADER_BYTES: Final = 64
+
+
+def write_usage(model: StagedModel, folder: Path) -> None:
+    """Describe a staged model's files, and its other formats that will stay in `folder`.
+
+    A detector has its `detector.json` instead, and a trainer's export is known only to its author.
+    """
+    has_own_files = all((model.folder / name).is_file() for name in (keys.SPEC_FILE, keys.MODEL_FILE))
+    if not has_own_files or model.spec.kind == "detection":
+        return
+    try:
+        with quiet():  # LiteRT prints a greeting
+            output = FrozenModel(model.folder / keys.MODEL_FILE, in_place=True).output()
+    except ProgramInvalid as error:
+        model.note(f"{keys.USAGE_FILE} is not written: {error}")
+        return
+    paths = {name: folder / name for name in list_staying_files(folder, model.folder)}
+    paths |= {path.name: path for path in model.folder.iterdir()}
+    takes_columns = keys.ONNX_FILE in paths and _takes_columns(paths[keys.ONNX_FILE])
+    write_files(model.folder, describe_usage(model.spec, ModelFiles(paths, output, takes_columns)))
+
+
+def _takes_columns(onnx_file: Path) -> bool:
+    with onnx_file.open("rb") as file:
+        return COLUMNS_PRODUCER.encode() in file.read(HEADER_BYTES)

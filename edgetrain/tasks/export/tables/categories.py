@@ -1,0 +1,117 @@
+"""Read a column of text as categories in an ONNX graph.
+
+The known spellings are looked up. Only the different texts that remain go through regular expressions, which accept other letter
+cases, spaces and spellings of numbers.
+"""
+
+import re
+import unicodedata
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final
+
+import numpy as np
+
+from edgetrain.common.text.names import plain
+from edgetrain.inputs.tables.cells import GAP
+from edgetrain.inputs.tables.spellings import UNKNOWN, find_codes, list_known_numbers, list_known_words
+from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
+
+#: In place of the code of a text that the look-up has not found.
+NOT_FOUND: Final = -1
+#: One of the characters that `str.split` takes for spaces, in the syntax of RE2.
+SPACE: Final = r"[\s\v\x1c-\x1f\x85\pZ]"
+#: The most categories in one expression, whose memory RE2 limits.
+MAX_ALTERNATIVES: Final = 127
+
+
+def read_codes(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing: Collection[str]) -> Tensor:
+    """Return int64 [rows]: 0 for an unknown text, 1 for the first of the `values`, and `len(values) + 1` for a gap."""
+    spellings = [*dict.fromkeys(["", "nan", *values])]
+    codes = graph.apply(
+        "LabelEncoder",
+        texts,
+        keys_strings=spellings,
+        values_int64s=find_codes(spellings, values, missing),
+        default_int64=NOT_FOUND,
+    )
+    is_left = graph.apply("Equal", codes, graph.store(NOT_FOUND, np.int64))
+    rows = graph.reshape(graph.apply("NonZero", is_left), -1)
+    different, _, places = graph.apply_with_outputs("Unique", [graph.apply("Gather", texts, rows)], 3, {})
+    found = graph.apply("Gather", _match_spellings(graph, different, values, missing), places)
+    return graph.apply("ScatterElements", codes, rows, found)
+
+
+def _match_spellings(graph: GraphWriter, texts: Tensor, values: Sequence[str], missing: Collection[str]) -> Tensor:
+    """Return the codes of texts that are not spelled as in the training data. A word wins over a number, and that over a gap."""
+    is_gap = _match(graph, texts, [GAP.pattern])
+    codes = graph.apply("Where", is_gap, graph.store(len(values) + 1, np.int64), graph.store(UNKNOWN, np.int64))
+    for patterns in (_list_number_patterns(values, missing), _list_word_patterns(values, missing)):
+        entries = [*patterns.items()]
+        for begin in range(0, len(entries), MAX_ALTERNATIVES):
+            codes = _choose_code(graph, texts, dict(entries[begin : begin + MAX_ALTERNATIVES]), codes)
+    return codes
+
+
+def _choose_code(graph: GraphWriter, texts: Tensor, patterns: Mapping[int, Sequence[str]], otherwise: Tensor) -> Tensor:
+    """Return the code of the patterns that each text matches. No text may match those of two codes.
+
+    Each expression finds one bit of a code's position, so 127 categories need seven of them.
+    """
+    bits = len(patterns).bit_length()
+    position = graph.store(0, np.int64)
+    for bit in (2**exponent for exponent in range(bits)):
+        with_bit = [one for at, own in enumerate(patterns.values(), 1) if at & bit for one in own]
+        is_set = graph.cast(_match(graph, texts, with_bit), np.int64)
+        position = graph.apply("Add", position, graph.apply("Mul", is_set, graph.store(bit, np.int64)))
+    table = np.pad([*patterns], (1, 2**bits - len(patterns) - 1), constant_values=UNKNOWN)
+    return graph.apply("Where", graph.cast(position, np.bool_), graph.look_up(table, np.int64, position), otherwise)
+
+
+def _match(graph: GraphWriter, texts: Tensor, patterns: Iterable[str]) -> Tensor:
+    """Return which texts match one of the patterns, in any letter case and between any spaces."""
+    return graph.apply("RegexFullMatch", texts, pattern=f"(?i){SPACE}*(?:{'|'.join(patterns)}){SPACE}*")
+
+
+def _list_word_patterns(values: Sequence[str], missing: Collection[str]) -> dict[int, list[str]]:
+    """Return the patterns of each code's words."""
+    patterns = defaultdict[int, list[str]](list)
+    for word, code in list_known_words(values, missing).items():
+        # The plain form of m² is m2, and RE2 does not take one for the other.
+        patterns[code] += dict.fromkeys(map(_write_word_pattern, (plain(word), word.lower())))
+    return patterns
+
+
+def _write_word_pattern(word: str) -> str:
+    """Return the pattern of a word in lower case, with any spaces between its parts, composed or separate accents, and ß for ss."""
+    parts = []
+    for letter in re.findall("ss|.", " ".join(word.split())):
+        forms = dict.fromkeys([letter, "ß" if letter == "ss" else unicodedata.normalize("NFD", letter)])
+        escaped = "|".join("".join(map(_escape, form)) for form in forms)
+        if letter == " ":
+            parts.append(f"{SPACE}+")
+        else:
+            parts.append(f"(?:{escaped})" if len(forms) > 1 else escaped)
+    return "".join(parts)
+
+
+def _escape(character: str) -> str:
+    return character if character.isalnum() else f"\\x{{{ord(character):x}}}"
+
+
+def _list_number_patterns(values: Sequence[str], missing: Collection[str]) -> dict[int, list[str]]:
+    """Return the patterns of each code's numbers."""
+    patterns = defaultdict[int, list[str]](list)
+    for number, code in list_known_numbers(values, missing).items():
+        patterns[code].append(_write_number_pattern(number))
+    return patterns
+
+
+def _write_number_pattern(number: float) -> str:
+    """Return the pattern of a number with any leading and trailing zeros and either decimal mark, or as Python prints it."""
+    whole, fraction = np.format_float_positional(abs(number)).split(".")
+    if number == 0:
+        return "[-+]?(?:0+(?:[.,]0*)?|[.,]0+)"
+    sign = "-" if number < 0 else r"\+?"
+    ending = f"[.,]{fraction}0*" if fraction else "(?:[.,]0*)?"
+    return f"{sign}0*{whole.lstrip('0')}{ending}|{''.join(map(_escape, repr(number)))}"

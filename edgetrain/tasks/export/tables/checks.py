@@ -1,0 +1,156 @@
+"""Compare a table's ONNX graph with the version's `model.tflite`, on made-up rows."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import decide_classes
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.federated.learners.trees.features import list_features
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
+from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.layout import CLASSES, ColumnInput, list_inputs, name_outputs, split_by_column
+from edgetrain.inputs.tables.matching import find_columns
+from edgetrain.inputs.tables.table import Table
+from edgetrain.models.inference.answers import convert_outputs
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.inference.onnx_model import FATAL_LOG_LEVEL, load_onnx_runtime
+from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
+
+ROWS: Final = 200
+SEED: Final = 29
+#: The share of the made-up cells that are gaps, and that of a text's buckets that are set.
+GAP_SHARE: Final = 0.1
+WORD_SHARE: Final = 0.02
+#: The share of the largest answer by which a row's may differ. Trees only add in another order; runtimes rearrange a network.
+TREE_TOLERANCE: Final = 1e-4
+NETWORK_TOLERANCE: Final = 5e-3
+#: A network may also differ by this multiple of what the last bit of its large inputs changes, such as time stamps.
+LAST_BITS: Final = 4
+LARGE_NUMBER: Final = 2**16
+
+
+def check_encoded_graph(body: bytes, spec: TaskSpec, reference: FrozenModel, forest: Forest) -> None:
+    """Check a graph of trees that takes encoded examples.
+
+    Raises:
+        ProgramInvalid: it does not run, or gives other results than the `reference`.
+    """
+    columns = find_columns(spec) or Columns(*(Number(str(at)) for at in range(spec.x.size)))
+    x = _make_up_examples(columns, spec, forest)
+    (found,) = _run(body, {"input": x}).values()
+    wanted = _run_reference(reference, x)
+    _compare(found, wanted, TREE_TOLERANCE * np.abs(wanted).max())
+
+
+def check_column_graph(
+    body: bytes, spec: TaskSpec, columns: Columns, reference: FrozenModel, forest: Forest | None
+) -> None:
+    """Check a graph that takes the `columns`. Raises as `check_encoded_graph` does."""
+    interface = describe_interface(spec)
+
+    def predict(x: Array) -> Array:
+        return convert_outputs(interface, _run_reference(reference, x).reshape(len(x), *interface.steps, -1))
+
+    x = _make_up_examples(columns, spec, forest)
+    try:
+        predict(x)
+    except DataInvalid:  # some numbers are the ids of an Embedding, which has a row for 0
+        x[:, [*columns.locate_numbers()]] = 0
+    inputs = split_by_column(columns, x)
+    x = _encode_inputs(columns, inputs)
+    wanted = predict(x)
+    largest = np.abs(wanted[np.isfinite(wanted)]).max(initial=0)
+    allowed = TREE_TOLERANCE * largest
+    if forest is None:
+        nudged = np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)
+        allowed = NETWORK_TOLERANCE * largest + LAST_BITS * np.nanmax(np.abs(predict(nudged) - wanted), initial=0)
+    answers = _run(body, inputs)
+    outputs = name_outputs(spec.kind, list_inputs(columns))
+    values = answers[[*outputs.values()][-1]]
+    _compare(values, wanted, allowed)
+    if CLASSES in outputs:
+        classes = np.array(interface.labels, object)[decide_classes(values, interface.thresholds)]
+        if (answers[outputs[CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
+            raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would choose other classes than predict")
+
+
+def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
+    """Return the examples that a prediction makes of a graph's inputs."""
+    missing = {text.lower() for text in columns.missing}
+    parts = []
+    for one in list_inputs(columns):
+        cells = inputs[one.name]
+        if not one.is_encoded:
+            table = Table("made-up rows", "", (one.name,), [cells], np.arange(ROWS), missing=missing)
+            cells = Columns(one.column).encode(table, [0], alone=True)
+        parts.append(cells)
+    return np.hstack(parts)
+
+
+def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -> Array:
+    """Return encoded rows with gaps and unknown categories. For trees, many numbers are at a threshold or just above it."""
+    rng = np.random.default_rng(SEED)
+    x = rng.normal(columns.means, np.sqrt(columns.variances), (ROWS, columns.width))
+    x = x.clip(-MAX_FLOAT, MAX_FLOAT).astype(np.float32)
+    if forest is not None:
+        for at, feature in enumerate(list_features(spec)):
+            thresholds = forest.threshold[(forest.feature == at) & (forest.threshold < MAX_FLOAT)]
+            if len(thresholds):
+                candidates = np.concatenate([thresholds, np.nextafter(thresholds, np.inf)])
+                x[::2, feature.input] = rng.choice(candidates, len(x[::2]))
+    for one in list_inputs(columns):
+        _shape_column(rng, one, x[:, one.begin : one.begin + one.width], columns)
+    return x
+
+
+def _shape_column(rng: np.random.Generator, wanted: ColumnInput, own: Array, columns: Columns) -> None:
+    """Change a column's random numbers, `own`, into ones that its encoding can give."""
+    column = wanted.column
+    if isinstance(column, Category):
+        own[:] = rng.integers(-1, wanted.width, ROWS)[:, None] == np.arange(wanted.width)
+        return
+    if isinstance(column, Text):
+        own[:] = (rng.random(own.shape) < WORD_SHARE) / np.sqrt(WORD_SHARE * wanted.width)
+    is_gap = rng.random(ROWS) < GAP_SHARE
+    if isinstance(column, Number) and column.mean is None:  # it takes no gaps
+        is_gap[:] = False
+    own[is_gap] = columns.means[wanted.begin : wanted.begin + wanted.width]
+    if column.gaps:
+        own[:, -1] = is_gap
+
+
+def _run_reference(reference: FrozenModel, x: Array) -> Array:
+    output = reference.output(LOGITS)
+    return np.stack([reference.run(example, output) for example in x])
+
+
+def _run(body: bytes, inputs: Mapping[str, Array]) -> dict[str, Any]:
+    """Return a graph's outputs by name."""
+    onnxruntime = load_onnx_runtime()
+    options = onnxruntime.SessionOptions()
+    options.log_severity_level = FATAL_LOG_LEVEL
+    options.intra_op_num_threads = 1
+    try:
+        session = onnxruntime.InferenceSession(body, options)
+        return dict(zip((one.name for one in session.get_outputs()), session.run(None, inputs), strict=True))
+    except Exception as error:  # ONNX Runtime's errors have no common class
+        raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would not run: {error}") from error
+
+
+def _compare(found: Array, wanted: Array, allowed: float) -> None:
+    """Raise `ProgramInvalid` if an answer differs by more than is `allowed`, where the model has a finite one."""
+    if found.shape != wanted.shape:
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} is not written, because it answers a row with {[*found.shape[1:]]} numbers: expected {[*wanted.shape[1:]]}"
+        )
+    differs = np.isfinite(wanted) & ~(np.abs(found - wanted) <= allowed)
+    if differs.any():
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} is not written, because it differs from {keys.MODEL_FILE}: for a made-up row it gives "
+            f"{found[differs][0]:.7g} instead of {wanted[differs][0]:.7g}"
+        )

@@ -1,0 +1,103 @@
+"""Read a table's columns in an ONNX graph, as the inputs of a network or as the features of trees."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.federated.learners.trees.features import Feature
+from edgetrain.inputs.tables.cells import gap_numbers
+from edgetrain.inputs.tables.columns import Category, Number
+from edgetrain.inputs.tables.layout import ColumnInput
+from edgetrain.inputs.tables.spellings import UNKNOWN
+from edgetrain.tasks.export.tables.categories import read_codes
+from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
+
+FLOAT: Final = np.float32
+
+
+@dataclass(frozen=True)
+class ReadColumn:
+    """A column in the graph. Its `values` are float32 [rows] with filled gaps, the codes of `read_codes`, or an encoded input."""
+
+    input: ColumnInput
+    values: Tensor
+    #: Only a number has it.
+    is_gap: Tensor = ""
+
+
+def read_column(graph: GraphWriter, wanted: ColumnInput, missing: Collection[str]) -> ReadColumn:
+    """Add a column's input to the graph, and read it. `missing` are the task's texts for gaps."""
+    column = wanted.column
+    given = graph.add_input(wanted.name, wanted.dtype, wanted.shape)
+    if isinstance(column, Category):
+        return ReadColumn(wanted, read_codes(graph, given, [*map(str, column.values)], missing))
+    if not isinstance(column, Number):
+        return ReadColumn(wanted, given)
+    is_gap = graph.apply("IsNaN", given)
+    for code in gap_numbers(missing):
+        is_gap = graph.apply("Or", is_gap, graph.apply("Equal", given, graph.store(code, np.float64)))
+    filling = graph.store(np.nan if column.mean is None else column.mean, FLOAT)
+    return ReadColumn(wanted, graph.apply("Where", is_gap, filling, graph.cast(given, FLOAT)), is_gap)
+
+
+def mark_refused_rows(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor | None:
+    """Return float32 [rows]: NaN if a row has a gap that cannot be filled, or a number beyond float32, and 0 otherwise."""
+    marks = None
+    for one in columns:
+        if one.is_gap:
+            own = graph.apply("Sub", one.values, one.values)
+            marks = own if marks is None else graph.apply("Add", marks, own)
+    return marks
+
+
+def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor:
+    """Return float32 [rows, width], as `Columns.encode` does."""
+    parts = []
+    for one in columns:
+        column = one.input.column
+        if isinstance(column, Category):
+            # The mark of gaps follows the categories, as the code of gaps follows theirs.
+            codes = graph.store(np.arange(1, one.input.width + 1), np.int64)
+            parts.append(graph.cast(graph.apply("Equal", graph.reshape(one.values, -1, 1), codes), FLOAT))
+        elif isinstance(column, Number):
+            parts.append(graph.reshape(one.values, -1, 1))
+            if column.gaps:
+                parts.append(graph.reshape(graph.cast(one.is_gap, FLOAT), -1, 1))
+        else:
+            parts.append(one.values)
+    return graph.apply("Concat", *parts, axis=1)
+
+
+def read_column_feature(graph: GraphWriter, columns: Sequence[ReadColumn], feature: Feature) -> Tensor:
+    """Return float32 [rows], as `encode_features` does for one feature."""
+    one = next(one for one in columns if feature.input < one.input.begin + one.input.width)
+    if isinstance(one.input.column, Category):
+        gap = feature.categories + 1 if feature.mark >= 0 else UNKNOWN
+        return graph.look_up([*range(feature.categories + 1), gap], FLOAT, one.values)
+    if not isinstance(one.input.column, Number):
+        return read_encoded_feature(graph, one.values, feature, one.input.begin)
+    if feature.mark < 0:
+        return one.values
+    return graph.apply("Where", one.is_gap, graph.store(np.nan, FLOAT), one.values)
+
+
+def read_encoded_feature(graph: GraphWriter, x: Tensor, feature: Feature, begin: int = 0) -> Tensor:
+    """Do the same as `read_column_feature` for encoded examples `x`, which have the inputs from `begin` on."""
+
+    def select(inputs: int | range) -> Tensor:
+        return graph.apply("Gather", x, graph.store(np.asarray(inputs) - begin, np.int64), axis=1)
+
+    if feature.categories:
+        is_set = graph.cast(select(range(feature.input, feature.input + feature.categories)), np.bool_)
+        # An unknown word has the largest number unless an input is set.
+        padding = graph.store([0, 1, 0, 0], np.int64), graph.store(0.5, FLOAT)
+        candidates = graph.apply("Pad", graph.cast(is_set, FLOAT), *padding)
+        values = graph.cast(graph.apply("ArgMax", candidates, axis=1, keepdims=0), FLOAT)
+    else:
+        values = select(feature.input)
+    if feature.mark < 0:
+        return values
+    gap = graph.store(feature.categories + 1 if feature.categories else np.nan, FLOAT)
+    return graph.apply("Where", graph.cast(select(feature.mark), np.bool_), gap, values)

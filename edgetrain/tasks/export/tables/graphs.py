@@ -1,0 +1,99 @@
+"""Make a table's `model.onnx`, and check it against the version's `model.tflite`, which `predict` runs."""
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Final
+
+import numpy as np
+import onnx
+
+from edgetrain import keys
+from edgetrain.common.array_types import Array
+from edgetrain.common.quiet import quiet
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.federated.learners.trees.features import list_features
+from edgetrain.federated.learners.trees.forest import Forest
+from edgetrain.federated.learners.trees.objective import Objective
+from edgetrain.inputs.tables.columns import Columns
+from edgetrain.inputs.tables.layout import CLASSES, COLUMNS_PRODUCER, PROBABILITIES, list_inputs, name_outputs
+from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
+from edgetrain.tasks.export.tables.answers import compute_answers, compute_values
+from edgetrain.tasks.export.tables.checks import check_column_graph, check_encoded_graph
+from edgetrain.tasks.export.tables.columns import (
+    encode_examples,
+    mark_refused_rows,
+    read_column,
+    read_column_feature,
+    read_encoded_feature,
+)
+from edgetrain.tasks.export.tables.trees import compute_scores
+from edgetrain.tasks.export.tables.writer import GraphWriter
+
+#: The input of a graph that takes encoded examples, and the output of trees that predict numbers, as in `model.tflite`.
+INPUT: Final = "input"
+NUMBERS: Final = "numbers"
+
+
+def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) -> bytes:
+    """Return the graph of trees with the input and the output of their `model.tflite`, `frozen`, for any number of rows.
+
+    Raises:
+        ProgramInvalid: it would not run, or give other results.
+    """
+    forest, objective = _read_forest(spec, weights), Objective(spec)
+    output = NUMBERS if objective.has_numbers else LOGITS
+    graph = GraphWriter([INPUT, output])
+    x = graph.add_input(INPUT, np.float32, spec.x.shape)
+    scores = compute_scores(graph, forest, list_features(spec), partial(read_encoded_feature, graph, x))
+    if objective.is_binary:  # the first class has the logit 0
+        scores = graph.apply("Pad", scores, graph.store([0, 1, 0, 0], np.int64))
+    graph.add_output(output, scores, np.float32, [objective.labels])
+    body = graph.serialise("edgetrain")
+    check_encoded_graph(body, spec, _load(frozen), forest)
+    return body
+
+
+def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array] | bytes, frozen: bytes) -> bytes:
+    """Return a graph that takes the `columns`, and gives the answers of `predict`.
+
+    `model` is the weights of trees, or a network's graph for encoded examples. `frozen` is the version's `model.tflite`.
+
+    Raises:
+        ProgramInvalid: it would not run, or give other results.
+    """
+    interface, reference = describe_interface(spec), _load(frozen)
+    inputs = list_inputs(columns)
+    outputs = name_outputs(spec.kind, inputs)
+    graph = GraphWriter([*(one.name for one in inputs), *outputs.values()])
+    read = [read_column(graph, one, columns.missing) for one in inputs]
+    forest = None
+    if isinstance(model, bytes):
+        try:
+            output = graph.embed(onnx.load_model_from_string(model), encode_examples(graph, read))
+        except (RuntimeError, onnx.version_converter.ConvertError) as error:
+            raise ProgramInvalid(f"{keys.ONNX_FILE} cannot get an input for each column: {error}") from error
+        size = reference.read(reference.output()).size
+    else:
+        forest = _read_forest(spec, model)
+        output = compute_scores(graph, forest, list_features(spec), partial(read_column_feature, graph, read))
+        size = len(forest.bias)
+    values = compute_values(graph, output, interface, size, are_probabilities=PROBABILITIES in reference.outputs)
+    for meaning, tensor in compute_answers(graph, values, interface, mark_refused_rows(graph, read)).items():
+        if meaning == CLASSES:
+            graph.add_output(outputs[meaning], tensor, object, interface.steps)
+        else:
+            graph.add_output(outputs[meaning], tensor, np.float64, [*interface.steps, len(interface.labels) or size])
+    body = graph.serialise(COLUMNS_PRODUCER)
+    check_column_graph(body, spec, columns, reference, forest)
+    return body
+
+
+def _read_forest(spec: TaskSpec, weights: Mapping[str, Array]) -> Forest:
+    return Forest.read(weights, list_features(spec), Objective(spec).outputs)
+
+
+def _load(frozen: bytes) -> FrozenModel:
+    with quiet():  # LiteRT prints a greeting
+        return FrozenModel(frozen)

@@ -1,0 +1,154 @@
+"""Write a forest as ONNX's `TreeEnsembleRegressor`, and its linear part as ordinary operators."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.federated.learners.trees.features import Feature
+from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
+from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER, LinearPart
+from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
+
+FLOAT: Final = np.float32
+#: The smallest positive number that LiteRT does not read as 0.
+MIN_NORMAL: Final = np.finfo(FLOAT).tiny
+
+
+def compute_scores(
+    graph: GraphWriter, forest: Forest, features: Sequence[Feature], read: Callable[[Feature], Tensor]
+) -> Tensor:
+    """Return float32 [rows, scores]. As in `model.tflite`, the bias is added last. `read` adds a feature's values to the graph."""
+    read_once = cache(lambda at: read(features[at]))
+    used = np.unique(forest.feature).tolist()
+    # Joining rows and transposing them is faster than joining columns.
+    stacked = graph.apply("Concat", *(graph.reshape(read_once(at), 1, -1) for at in used), axis=0)
+    attributes = _describe_trees(forest, features, {feature: place for place, feature in enumerate(used)})
+    scores = graph.apply("TreeEnsembleRegressor", graph.apply("Transpose", stacked, perm=[1, 0]), **attributes)
+    if forest.linear is not None:
+        for addend in _weigh_terms(graph, forest.linear, features, read_once):
+            scores = graph.apply("Add", scores, addend)
+    return graph.apply("Add", scores, graph.store(forest.bias, FLOAT))
+
+
+def _weigh_terms(
+    graph: GraphWriter, part: LinearPart, features: Sequence[Feature], read: Callable[[int], Tensor]
+) -> list[Tensor]:
+    """Return the weighted terms of `LinearPart.compute_terms`. All those of one category are one look-up."""
+    addends = []
+    looked_up = set[int]()
+    factors = part.compute_factors()
+    for term, (at, code) in enumerate(zip(part.feature.tolist(), part.code.tolist(), strict=True)):
+        if code == CONSTANT:
+            addends.append(graph.store(part.weight[term], FLOAT))
+        elif code in (NUMBER, GAP):
+            is_gap = graph.apply("IsNaN", read(at))
+            if code == GAP:
+                values = graph.cast(is_gap, FLOAT)
+            else:
+                low, centre, high, factor = (
+                    graph.store(one[term], FLOAT) for one in (part.low, part.centre, part.high, factors)
+                )
+                limited = graph.apply("Clip", graph.apply("Where", is_gap, centre, read(at)), low, high)
+                values = graph.apply("Mul", graph.apply("Sub", limited, centre), factor)
+            addends.append(graph.apply("Mul", graph.reshape(values, -1, 1), graph.store(part.weight[term], FLOAT)))
+        elif at not in looked_up:
+            looked_up.add(at)
+            own = (part.feature == at) & (part.code > GAP)
+            table = np.zeros((features[at].categories + 2, part.weight.shape[1]), FLOAT)
+            np.add.at(table, part.code[own], part.weight[own])
+            addends.append(graph.look_up(table, FLOAT, graph.cast(read(at), np.int64)))
+    return addends
+
+
+@dataclass
+class _Node:
+    """A row goes to `below` if its feature is at most the threshold, and otherwise to `above`. A leaf has `scores` instead."""
+
+    feature: int = 0
+    threshold: float = 0.0
+    below: int = 0
+    above: int = 0
+    are_gaps_below: bool = False
+    scores: Array | None = None
+
+
+@dataclass
+class _Tree:
+    """One tree's nodes. ONNX Runtime lets several nodes have the same `below`, but no two the same `above`."""
+
+    nodes: list[_Node] = field(default_factory=list)
+
+    def add(self, node: _Node) -> int:
+        """Append a node, and return its position."""
+        self.nodes.append(node)
+        return len(self.nodes) - 1
+
+    def search_codes(self, feature: int, firsts: Sequence[int], targets: Sequence[int], unreached: _Node) -> _Node:
+        """Return the top of a binary search that sends the codes from each of the `firsts` on to its target."""
+        if len(targets) == 1:
+            return _Node(feature, MAX_FLOAT, targets[0], self.add(unreached))
+        middle = len(targets) // 2
+        below = targets[0]
+        if middle > 1:
+            below = self.add(self.search_codes(feature, firsts[:middle], targets[:middle], unreached))
+        above = self.add(self.search_codes(feature, firsts[middle:], targets[middle:], unreached))
+        return _Node(feature, firsts[middle] - 0.5, below, above)
+
+
+def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], places: Mapping[int, int]) -> list[_Node]:
+    """Return the nodes of the tree in this `span`. A split by a subset of categories becomes a search among ranges of codes."""
+    tree = _Tree([_Node(scores=forest.value[node]) for node in span])
+    unreached = _Node(scores=np.zeros_like(forest.bias))
+    thresholds = _skip_subnormals(forest.threshold[span.start : span.stop]).tolist()
+    for at, node in enumerate(span):
+        left = int(forest.left[node]) - span.start
+        feature = int(forest.feature[node])
+        if forest.subset[node]:
+            goes_right = forest.subsets[forest.subset[node], : features[feature].categories + 2].astype(int)
+            if goes_right.min() == goes_right.max():  # ONNX Runtime needs a way to every node, even if no code takes it
+                goes_right = np.append(goes_right, 1 - goes_right[0])
+            firsts = np.flatnonzero(np.diff(goes_right, prepend=-1))
+            targets = left + goes_right[firsts]
+            tree.nodes[at] = tree.search_codes(places[feature], firsts.tolist(), targets.tolist(), unreached)
+        elif left != at:
+            tree.nodes[at] = _Node(places[feature], thresholds[at], left, left + 1, not forest.missing_right[node])
+    return tree.nodes
+
+
+def _skip_subnormals(thresholds: Array) -> Array:
+    """Return thresholds that have all subnormal numbers on the side of 0, as which LiteRT reads them."""
+    nearest = np.where(thresholds < 0, -MIN_NORMAL, np.nextafter(MIN_NORMAL, FLOAT(0)))
+    return np.where(np.abs(thresholds) < MIN_NORMAL, nearest, thresholds)
+
+
+def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping[int, int]) -> dict[str, Any]:
+    """Return the attributes of the operator, whose input has each feature at one of the `places`."""
+    spans = map(range, forest.roots, forest.roots + forest.count_nodes())
+    nodes = [
+        (tree, at, node)
+        for tree, span in enumerate(spans)
+        for at, node in enumerate(_convert_tree(forest, span, features, places))
+    ]
+    weights = [
+        (tree, at, score, weight)
+        for tree, at, node in nodes
+        if node.scores is not None
+        for score, weight in enumerate(node.scores.tolist())
+    ]
+    names = ("target_treeids", "target_nodeids", "target_ids", "target_weights")
+    return {
+        "n_targets": len(forest.bias),
+        "nodes_treeids": [tree for tree, _, _ in nodes],
+        "nodes_nodeids": [at for _, at, _ in nodes],
+        "nodes_modes": ["BRANCH_LEQ" if node.scores is None else "LEAF" for _, _, node in nodes],
+        "nodes_featureids": [node.feature for _, _, node in nodes],
+        "nodes_values": [node.threshold for _, _, node in nodes],
+        "nodes_truenodeids": [node.below for _, _, node in nodes],
+        "nodes_falsenodeids": [node.above for _, _, node in nodes],
+        "nodes_missing_value_tracks_true": [int(node.are_gaps_below) for _, _, node in nodes],
+        **dict(zip(names, zip(*weights, strict=True), strict=True)),
+    }

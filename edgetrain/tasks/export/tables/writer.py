@@ -1,0 +1,106 @@
+"""Write an ONNX graph, operator by operator."""
+
+from collections.abc import Collection, Mapping, Sequence
+from itertools import count
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+import onnx
+from onnx import compose, helper, numpy_helper, version_converter
+
+#: The name of a tensor in the graph.
+Tensor = str
+#: The oldest operator set in which all our operators have their present form, and the first with regular expressions.
+MIN_OPSET: Final = 15
+REGEX_OPSET: Final = 20
+#: The domain of trees and look-up tables, and its version.
+ML_DOMAIN: Final = "ai.onnx.ml"
+ML_OPSET: Final = 3
+ML_OPERATORS: Final = frozenset({"LabelEncoder", "TreeEnsembleRegressor"})
+#: The name of the open first axis.
+ROWS: Final = "rows"
+
+
+class GraphWriter:
+    """Collects operators and constants. Their names differ from all `reserved` ones, which are for inputs and outputs."""
+
+    def __init__(self, reserved: Collection[str]) -> None:
+        self._prefix = "edgetrain/"
+        while any(name.startswith(self._prefix) for name in reserved):
+            self._prefix = f"_{self._prefix}"
+        self._numbers = count()
+        self._graph = onnx.GraphProto(name="model")
+        self._opsets = {"": MIN_OPSET}
+
+    def add_input(self, name: str, dtype: npt.DTypeLike, shape: Sequence[int] = ()) -> Tensor:
+        """Declare an input with this `shape` for each row."""
+        self._graph.input.append(_describe_tensor(name, dtype, shape))
+        return name
+
+    def add_output(self, name: str, tensor: Tensor, dtype: npt.DTypeLike, shape: Sequence[int] = ()) -> None:
+        """Make a tensor an output with this `shape` for each row."""
+        self._graph.node.append(helper.make_node("Identity", [tensor], [name]))
+        self._graph.output.append(_describe_tensor(name, dtype, shape))
+
+    def store(self, values: Any, dtype: npt.DTypeLike) -> Tensor:
+        """Add a constant."""
+        name = self._make_name()
+        self._graph.initializer.append(numpy_helper.from_array(np.asarray(values, dtype), name))
+        return name
+
+    def apply(self, operator: str, *inputs: Tensor, **attributes: Any) -> Tensor:
+        """Add an operator, and return its first output."""
+        return self.apply_with_outputs(operator, inputs, 1, attributes)[0]
+
+    def apply_with_outputs(
+        self, operator: str, inputs: Sequence[Tensor], outputs: int, attributes: Mapping[str, Any]
+    ) -> list[Tensor]:
+        """Add an operator, and return that many of its outputs."""
+        names = [self._make_name() for _ in range(outputs)]
+        domain = ML_DOMAIN if operator in ML_OPERATORS else ""
+        if domain:
+            self._opsets[domain] = ML_OPSET
+        if operator == "RegexFullMatch":
+            self._opsets[""] = max(self._opsets[""], REGEX_OPSET)
+        self._graph.node.append(helper.make_node(operator, inputs, names, domain=domain, **attributes))
+        return names
+
+    def cast(self, tensor: Tensor, dtype: npt.DTypeLike) -> Tensor:
+        """Convert a tensor to another type."""
+        return self.apply("Cast", tensor, to=helper.np_dtype_to_tensor_dtype(np.dtype(dtype)))
+
+    def reshape(self, tensor: Tensor, *shape: int) -> Tensor:
+        """Give a tensor another shape, in which -1 stands for the rows."""
+        return self.apply("Reshape", tensor, self.store(shape, np.int64))
+
+    def look_up(self, table: Any, dtype: npt.DTypeLike, places: Tensor) -> Tensor:
+        """Return the entries of a constant `table` at these `places`."""
+        return self.apply("Gather", self.store(table, dtype), places)
+
+    def embed(self, model: onnx.ModelProto, x: Tensor) -> Tensor:
+        """Apply a model with one input and one output to `x`. No later operator may need a newer operator set than the earlier ones."""
+        own = max(one.version for one in model.opset_import if not one.domain)
+        if own < self._opsets[""]:
+            model = version_converter.convert_version(model, self._opsets[""])
+        for one in model.opset_import:
+            self._opsets[one.domain] = max(one.version, self._opsets.get(one.domain, 0))
+        inner = compose.add_prefix(model, f"{self._make_name()}/").graph
+        self._graph.node.append(helper.make_node("Identity", [x], [inner.input[0].name]))
+        self._graph.node.extend(inner.node)
+        self._graph.initializer.extend(inner.initializer)
+        return str(inner.output[0].name)
+
+    def serialise(self, producer: str) -> bytes:
+        """Return the file, in the oldest format that has its operators."""
+        opsets = [helper.make_opsetid(domain, version) for domain, version in self._opsets.items()]
+        oldest = helper.find_min_ir_version_for(opsets, ignore_unknown=True)
+        model = helper.make_model(self._graph, opset_imports=opsets, ir_version=oldest, producer_name=producer)
+        return bytes(model.SerializeToString())
+
+    def _make_name(self) -> str:
+        return f"{self._prefix}{next(self._numbers)}"
+
+
+def _describe_tensor(name: str, dtype: npt.DTypeLike, shape: Sequence[int]) -> onnx.ValueInfoProto:
+    return helper.make_tensor_value_info(name, helper.np_dtype_to_tensor_dtype(np.dtype(dtype)), [ROWS, *shape])
