@@ -117,7 +117,7 @@ def find_spec_by_hash(models: ObjectStore, task: str, sha256: str) -> TaskSpec |
 
 
 def may_have_notes(models: ObjectStore, wanted: RunInput) -> bool:
-    """Return whether `check_run` chooses among the defaults of the task's current program, or has notes on a run's privacy, score or batches."""
+    """Return whether `check_run` chooses among the defaults of the task's current program, or may have other notes on a run."""
     if (spec := find_current_spec(models, wanted.task)) is None:
         return False
     if describe_score(wanted, spec) or normalises_batches(spec):

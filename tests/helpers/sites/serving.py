@@ -1,11 +1,13 @@
 """Let sites on servers work in this process."""
 
+import shutil
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import edgetrain
+from benchmarks.speed.sites import as_simulated
 
 
 def while_serving(sites: Sequence[edgetrain.Site], call: Callable):
@@ -33,3 +35,23 @@ def join_with_trainer(
     site = edgetrain.open_site(policy, data_dir=cloud, progress=False)
     site.join()
     return site
+
+
+def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str, trainers: list[str]) -> list[edgetrain.Site]:
+    """Let each client's examples be those of a site on a server. It holds out the same test set as an import."""
+    sites = []
+    for own in sorted(Path("data").iterdir()):
+        (place := Path(own.stem, "data")).parent.mkdir()
+        if own.is_dir():
+            shutil.copytree(own, place)
+        else:
+            place.mkdir()
+            shutil.copy(own, place)
+        invitation, policy = operator.sites.invite(own.stem, task=task, server=True), place.parent / "site.toml"
+        edgetrain.new_site(invitation, place.absolute(), policy, data_dir=cloud_dir, progress=False)
+        policy.write_text(
+            as_simulated(policy.read_text()).replace("\nmin_steps", f"\ntrainers = {trainers}\nmin_steps")
+        )
+        sites.append(edgetrain.open_site(policy, data_dir=cloud_dir, progress=False))
+        sites[-1].join()
+    return sites

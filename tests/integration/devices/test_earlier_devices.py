@@ -9,12 +9,10 @@ import numpy as np
 import pandas as pd
 
 from benchmarks.accuracy.devices import Camera
-from edgetrain.common.archives import unpack
 from edgetrain.common.reporter import SILENT
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.server.rounds.participants.measuring import TOO_OLD
-from tests.helpers.project import ROOT
-from tests.helpers.releases import COMMITS, read_released_file
+from tests.helpers.devices.earlier import EarlierDevice, read_refusal, unpack_release
 
 TASK = """import keras
 from edgetrain.tables import Columns, Number
@@ -26,18 +24,6 @@ model = keras.Sequential([keras.Input((1,)), keras.layers.Dense(2)])
 """
 
 
-class EarlierDevice(Camera):
-    def command(self, *words):
-        return ["env", f"PYTHONPATH={self.folder.parent / 'release'}", *super().command(*words)]
-
-
-def unpack_release(folder: Path) -> None:
-    read_released_file("0.7", "pyproject.toml")  # skips the test in a shallow clone
-    unpack(
-        subprocess.check_output(["git", "archive", "--format=tar.gz", COMMITS["0.7"], "edgetrain"], cwd=ROOT), folder
-    )
-
-
 def make_rows(seed: int) -> pd.DataFrame:
     rng = np.random.default_rng(seed)
     heat = rng.normal(size=300).round(2)
@@ -47,16 +33,6 @@ def make_rows(seed: int) -> pd.DataFrame:
 
 def run_model(device: Camera) -> list[str | Path]:
     return device.command("run", "--task", "boilers", "--input", device.images / "rows.csv")
-
-
-def read_refusal(device: Camera) -> str:
-    """Return the line in which a device that waits for a model asks for an upgrade."""
-    words = ["timeout", "90", *run_model(device)]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-        try:
-            return next(line for line in process.stdout if "upgrade" in line)
-        finally:
-            process.terminate()
 
 
 def test_it_trains_but_is_left_out_of_metrics_and_roll_outs_by_name(api, tmp_path, monkeypatch):
@@ -91,6 +67,6 @@ def test_it_trains_but_is_left_out_of_metrics_and_roll_outs_by_name(api, tmp_pat
         chances = np.array([one["probabilities"]["fails"] for one in answers])
         assert ((chances > 0.1) & (chances < 0.5)).any()
         assert [one["label"] for one in answers] == np.where(chances >= 0.1, "fails", "ok").tolist()
-        assert "decides its classes by thresholds, which this device cannot do" in read_refusal(earlier)
+        assert "decides its classes by thresholds, which this device cannot do" in read_refusal(run_model(earlier))
         (listed,) = (one for one in operator.devices.list().devices if one.name == "boilers-old")
         assert [(one.version, one.upgrade_for, one.lacks) for one in listed.tasks] == [(None, 1, "thresholds")]

@@ -3,7 +3,6 @@
 import html
 import re
 import shlex
-import shutil
 from contextlib import chdir
 from pathlib import Path
 
@@ -16,9 +15,8 @@ from sklearn import metrics as sk
 from sklearn.datasets import load_diabetes, load_digits, make_classification
 
 import edgetrain
-from benchmarks.speed.sites import as_simulated
 from tests.helpers.cloud.shell import Shell
-from tests.helpers.sites.serving import while_serving
+from tests.helpers.sites.serving import join_sites, while_serving
 
 TRAINER = """import numpy as np
 from tests.helpers.fakes.trainers import write_graph
@@ -85,26 +83,6 @@ def check(verdict, answers: edgetrain.Predictions, y: np.ndarray) -> None:
 @pytest.fixture(scope="module")
 def cloud_dir(cloud):
     return cloud.data_dir
-
-
-def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str, trainers: list[str]) -> list[edgetrain.Site]:
-    """Let each client's examples be those of a site on a server. It holds out the same test set as an import."""
-    sites = []
-    for own in sorted(Path("data").iterdir()):
-        (place := Path(own.stem, "data")).parent.mkdir()
-        if own.is_dir():
-            shutil.copytree(own, place)
-        else:
-            place.mkdir()
-            shutil.copy(own, place)
-        invitation, policy = operator.sites.invite(own.stem, task=task, server=True), place.parent / "site.toml"
-        edgetrain.new_site(invitation, place.absolute(), policy, data_dir=cloud_dir, progress=False)
-        policy.write_text(
-            as_simulated(policy.read_text()).replace("\nmin_steps", f"\ntrainers = {trainers}\nmin_steps")
-        )
-        sites.append(edgetrain.open_site(policy, data_dir=cloud_dir, progress=False))
-        sites[-1].join()
-    return sites
 
 
 @pytest.mark.parametrize("task", ["faults", "progress", "shapes", "linear"])

@@ -5,6 +5,7 @@ import { type Child, make } from "../page/elements";
 import { colourOf } from "../page/stage";
 import { counted, percent, whereabouts } from "../page/words";
 import { type Answer, chosen, findConfidence, isSilence, listClasses, type Task } from "../prediction/answers";
+import { splitHeads } from "../prediction/heads";
 
 /** Bars that are shown before the user asks for more, and rows of a file. */
 const SHOWN = 10;
@@ -13,22 +14,38 @@ const STRETCHES = 30;
 
 /** Return an answer in a few words. */
 export function summary(task: Task, answer: Answer): string {
+  if (task.heads) {
+    return splitHeads(task, answer)
+      .map((head) => (head.task.kind === "regression" ? "" : `${head.name}: `) + summary(head.task, head.answer))
+      .join("; ");
+  }
   if (isSilence(task, answer)) {
     return "Silence";
   }
   const names =
     task.kind === "detection" ? answer.objects.map(({ label }) => answer.labels[label]) : chosen(task, answer);
   if (task.kind === "regression") {
-    return answer.labels.map((label, at) => `${label}: ${formatNumber(answer.values[0]?.[at] ?? 0)}`).join(", ");
+    return answer.labels.map((label, at) => `${label}: ${describeNumber(answer, at)}`).join(", ");
   }
   return [...new Set(names)].join(", ") || (task.kind === "detection" ? "No objects" : "None of the labels");
 }
 
+/** Return one of the predicted numbers, or its range if each step has its own. */
+function describeNumber({ values }: Answer, at: number): string {
+  const own = values.map((step) => step[at] ?? 0);
+  const lowest = formatNumber(own.reduce((one, other) => Math.min(one, other), own[0] ?? 0));
+  return own.length > 1 ? `${lowest} to ${formatNumber(own.reduce((one, other) => Math.max(one, other)))}` : lowest;
+}
+
 export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
+  if (task.heads) {
+    return splitHeads(task, answer).flatMap((head) => [make("h3", {}, head.name), ...oneAnswer(head.task, head.answer)]);
+  }
   const { labels, objects, values } = answer;
   const [first = []] = values;
   if (task.kind === "regression") {
-    return [figures(labels.map((label, at) => [label, formatNumber(first[at] ?? 0), ""]))];
+    const steps = values.length > 1 ? `in ${counted(values.length, "step")}` : "";
+    return [figures(labels.map((label, at) => [label, describeNumber(answer, at), steps]))];
   }
   const verdict = make("p", { className: "verdict" }, summary(task, answer));
   if (task.kind === "detection") {
