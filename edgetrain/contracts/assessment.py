@@ -6,6 +6,7 @@ from typing import Annotated, Any, Final, Literal, Self
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract, optional
+from edgetrain.contracts.heads import HEAD_RESULTS
 from edgetrain.contracts.omissions import Omissions
 from edgetrain.contracts.probabilities import PROBABILITIES, THRESHOLDS, Miscalibration, Trade
 from edgetrain.contracts.single_examples import SINGLE_EXAMPLES, drop_examples
@@ -194,6 +195,11 @@ class Assessment(AnswerResults):
         description="What other thresholds would find: for one of two classes, or else for the five rarest rare ones.",
     )
     miscalibration: Miscalibration | None = optional("Set if the probabilities are clearly off.")
+    heads: dict[str, AnswerResults] = Field(
+        default={},
+        exclude_if=lambda heads: not heads,
+        description="If the model has several outputs: the results of each.",
+    )
 
     @property
     def rare_class(self) -> str | None:
@@ -215,18 +221,20 @@ class Assessment(AnswerResults):
         """Return the entries of a version's lineage, except for its thresholds, which versions without an assessment also have."""
         fields = self.shortened().model_dump(mode="json", exclude_defaults=True, exclude={"thresholds"})
         later = {name: fields.pop(name) for name in ("trades", "miscalibration") if name in fields}
-        return {ASSESSMENT: fields, PROBABILITIES: later} if later else {ASSESSMENT: fields}
+        further = {PROBABILITIES: later, HEAD_RESULTS: fields.pop("heads", None)}
+        return {ASSESSMENT: fields} | {name: entry for name, entry in further.items() if entry}
 
     @classmethod
     def from_lineage(cls, lineage: Mapping[str, Any]) -> Self:
         """Return the assessment in a lineage that has one."""
         later = {**lineage.get(PROBABILITIES, {}), "thresholds": lineage.get(THRESHOLDS, {})}
-        return cls.model_validate(lineage[ASSESSMENT] | later)
+        return cls.model_validate(lineage[ASSESSMENT] | later | {"heads": lineage.get(HEAD_RESULTS, {})})
 
     def shortened(self) -> Self:
         """See `AnswerResults`."""
         new_clients = None if self.new_clients is None else self.new_clients.shortened()
-        return super().shortened().model_copy(update={"new_clients": new_clients})
+        heads = {name: one.shortened() for name, one in self.heads.items()}
+        return super().shortened().model_copy(update={"new_clients": new_clients, "heads": heads})
 
 
 class PublishedResult(Contract):

@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.tasks import Kind, Thresholds
 
 #: The key of `preprocessing` that is set if examples have the shape of images, but were arrays: their pixels' scale is unknown.
@@ -79,6 +80,9 @@ class ModelInterface(Contract):
     thresholds: Thresholds | None = optional(
         "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
     )
+    heads: tuple[Head, ...] | None = optional(
+        "If the model has several outputs: each one's part of `labels`, in order."
+    )
 
 
 class OnnxSpec(Contract):
@@ -108,6 +112,16 @@ class FoundObject(Contract):
     box: tuple[float, float, float, float] = Field(description="xmin, ymin, xmax, ymax, from 0 to 1.")
 
 
+class HeadPrediction(Contract):
+    """The answer of one of a model's several outputs. Its fields depend on the kind of the head, and are those of an instance's."""
+
+    label: str | None = optional()
+    labels: tuple[str, ...] | None = optional()
+    steps: list[Any] | None = optional()
+    probabilities: dict[str, float | list[Any]] | None = optional()
+    values: dict[str, float] | None = optional()
+
+
 class InstancePrediction(Contract):
     """The answer for one instance, or for one window of it. Its fields depend on the kind of task."""
 
@@ -127,6 +141,9 @@ class InstancePrediction(Contract):
         "Numbers: the predicted ones; with steps, nested as they are."
     )
     objects: tuple[FoundObject, ...] | None = optional("Boxes: the objects, best first.")
+    heads: dict[str, HeadPrediction] | None = optional(
+        "Several outputs: the answer of each, by its name. The other fields have the numbers of all outputs in one row."
+    )
 
 
 class PredictionsReply(Contract):

@@ -8,6 +8,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
 from edgetrain.contracts.client_sides import AUXILIARY, ONLY
 from edgetrain.contracts.columns import count_buckets
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.learners import SUMS, LearnerSpec
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, choose_score, find_metric
 from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
@@ -51,7 +52,7 @@ FEATURE_STEP: Final = 1 / 16
 AVERAGE_BOXES: Final = "average_boxes"
 #: Earlier devices and sites refuse unknown fields, so `task.json` has these in `preprocessing`, under their names with a prefix.
 STOWED: Final = "edgetrain_"
-STOWED_FIELDS: Final = ("label_scale", "thresholds")
+STOWED_FIELDS: Final = ("label_scale", "heads", "thresholds")
 STOWED_RUN_DEFAULTS: Final = ("fedsgd", "dp_sgd")
 #: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
 ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
@@ -123,6 +124,8 @@ class TaskSpec(Contract):
     `plan` describes the same program for the engine in C (`edgetrain.models.runtime.native`). Without it the program runs in LiteRT
     everywhere. A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
 
+    `heads` describe the parts of the output and of the labels, if the model has several outputs (`edgetrain.contracts.heads`).
+
     `thresholds` decide a classifier's class, and have no effect on training. A version's thresholds are those in its own `task.json`, and
     nowhere else. So the same model with other thresholds is a new version whose `task.json` is `with_thresholds`, and whose lineage keeps
     the `program_id`. Only what was counted by class differs too: its metrics, its assessment, and the answers in its `reference.json`.
@@ -157,6 +160,7 @@ class TaskSpec(Contract):
     trainer: TrainerSpec | None = optional("Set if the program is the task's own Python code (docs/own_trainer.md).")
     learner: LearnerSpec | None = optional("Set if the model is computed from sums over the examples.")
     label_scale: LabelScale | None = optional("Set if the program's gradients are those of standardised labels.")
+    heads: tuple[Head, ...] = Field(default=(), exclude_if=lambda heads: not heads)
     thresholds: Thresholds | None = optional(
         "Of each class: the one with the largest probability / threshold is predicted. Default: the most likely one."
     )
@@ -309,7 +313,8 @@ class TaskSpec(Contract):
     @property
     def own_metrics(self) -> tuple[str, ...]:
         """Return those of `metrics` that are functions of the task."""
-        return tuple(name for name in self.metrics if SHORT_METRICS.get(name, name) not in METRICS)
+        known = {*METRICS, *(name for head in self.heads for name in head.metrics)}
+        return tuple(name for name in self.metrics if SHORT_METRICS.get(name, name) not in known)
 
     @property
     def evaluated(self) -> tuple[str, ...]:

@@ -9,6 +9,13 @@ from edgetrain.contracts.base import Contract, Document, optional
 from edgetrain.contracts.quality import Quality
 
 
+class HeadVerdict(Document):
+    """How good one of a model's several outputs is."""
+
+    is_poor: bool = Field(description="True if it does not beat its constant answer.")
+    summary: str = Field(description="Its result beside that of its constant answer.")
+
+
 class Verdict(Document):
     """How good a model is, in words (docs/runs.md#how-good-a-model-is)."""
 
@@ -32,6 +39,12 @@ class Verdict(Document):
     )
     caveats: tuple[str, ...] = Field(
         default=(), description="Why the figures may not hold for new examples. The summary ends with these sentences."
+    )
+
+    heads: dict[str, HeadVerdict] = Field(
+        default={},
+        exclude_if=lambda heads: not heads,
+        description="If the model has several outputs: the verdict on each.",
     )
 
     def __str__(self) -> str:
@@ -59,7 +72,8 @@ class Verdict(Document):
     def sentences(self, *, is_promoted: bool = False) -> list[str]:
         """Return what is said at the end of a training or a run. A detector's summary calls it poor, so a warning needs a promotion."""
         warning = self.warning if is_promoted or self.assessment is not None else None
-        return [*filter(None, (self.summary, self.training, warning, self.advice)), *self.remarks]
+        heads = [head.summary for head in self.heads.values()]
+        return [*filter(None, (self.summary, *heads, self.training, warning, self.advice)), *self.remarks]
 
 
 class InterfaceChange(Document):

@@ -23,6 +23,7 @@ from edgetrain.datasets.tables.frames import (
     list_column_names,
 )
 from edgetrain.errors import DataFileInvalid
+from edgetrain.inputs.arrays.head_labels import convert_given_labels, list_head_labels
 from edgetrain.inputs.tables.clocks import IS_CLOCK, is_clock
 from edgetrain.inputs.tables.columns import Columns, Number
 from edgetrain.inputs.tables.examples import note_unused
@@ -101,7 +102,12 @@ class Inputs:
 
     def example(self, where: str, x: Any, y: Any, *weights: Any) -> Arrays:
         """Return `x`, `y` and perhaps weights as arrays. Raises as `convert` does, and if the label or a clock is an input."""
-        examples, labels = self.convert(where, x), convert_labels(where, y)
+        examples, heads = self.convert(where, x), self.task.output_heads
+        labels = convert_given_labels(where, y, heads, len(examples) if examples.ndim else 0, convert_labels)
+        if heads and any(list_head_labels(one, len(labels)) is not None for one in weights):
+            raise DataFileInvalid(
+                f"{where} has weights by head: expected one weight for each example, and loss_weights"
+            )
         if is_frame(x) and self.columns is not None:
             taken = {*map(plain, self.columns.names)}
             inputs = {name: cells for name, cells in x.items() if plain(str(name)) in taken}

@@ -175,6 +175,7 @@ def make_reader_task(spec: TaskSpec) -> Task:
         name=spec.task,
         kind=spec.kind,
         labels=spec.labels,
+        output_heads=spec.heads,
         x=spec.x,
         y=spec.y,
         columns=columns,

@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, TaskOrigin, TensorSpec, TrainingDefaults
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.learners import LearnerSettings
 from edgetrain.contracts.scaling import LabelScale
 from edgetrain.errors import UsageError
@@ -103,6 +104,8 @@ class Task(ABC):
     metrics: ClassVar[tuple[MetricName, ...]] = kinds.following(kinds.metrics_of)
     #: The labels of one example in the program's format: a class's number, or a number for each label, as float32.
     y: ClassVar[tuple[TensorSpec, ...]] = kinds.following(kinds.labels_of)
+    #: The heads of a compiled model with several outputs. They follow from the model.
+    output_heads: ClassVar[tuple[Head, ...]] = ()
     #: For classes: their weights in the loss, by name or number as in Keras's `fit`, or `balanced`.
     class_weight: ClassVar[Any] = None
     #: For classes: the probability from which each is predicted, by name or number. Those left out share the rest of 1.

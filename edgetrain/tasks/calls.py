@@ -16,7 +16,7 @@ from edgetrain.contracts.learners import Linear, Trees
 from edgetrain.contracts.trainers import without_arrays, without_keras
 from edgetrain.errors import EdgetrainError, TaskInvalid, UsageError
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.examples import checked_examples, checked_weights
+from edgetrain.tasks.examples import checked_examples, checked_weights, convert_task_labels
 from edgetrain.tasks.files.model_file import ShortTask, of_class
 
 #: Classes that a task uses in its attributes, by their names in Pydantic's errors.
@@ -120,7 +120,9 @@ def load_examples(task: Task) -> Examples:
             raise _wrong(task, "load", type(loaded).__name__, "Examples(x, y, test_x, test_y)")
         if task.kind == "detection":
             return loaded
-        x, y, test_x, test_y = map(np.asarray, (loaded.x, loaded.y, loaded.test_x, loaded.test_y))
+        x, test_x = np.asarray(loaded.x), np.asarray(loaded.test_x)
+        y = convert_task_labels(task, f"task {task.name}", loaded.y, x)
+        test_y = convert_task_labels(task, f"task {task.name}, test set", loaded.test_y, test_x)
     return Examples(
         *checked_examples(task, f"task {task.name}", x, y),
         *checked_examples(task, f"task {task.name}, test set", test_x, test_y),

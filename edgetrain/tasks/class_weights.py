@@ -22,6 +22,11 @@ def class_weight_of(task: Task) -> ClassWeight | None:
     given = task.class_weight
     if given is None:
         return None
+    if task.output_heads:
+        raise TaskInvalid(
+            "class_weight is set, and the model has several outputs, for which Keras refuses it too: expected a sample_weight in "
+            "the data, or loss_weights"
+        )
     if task.kind != "classification":
         raise TaskInvalid(
             f"class_weight is set, and the task's kind is {task.kind}: expected classes, or a sample_weight in the data"

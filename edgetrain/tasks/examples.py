@@ -8,6 +8,7 @@ import numpy.typing as npt
 from edgetrain.contracts.tasks import find_steps
 from edgetrain.inputs.arrays import examples
 from edgetrain.inputs.arrays.examples import FloatArray
+from edgetrain.inputs.arrays.head_labels import convert_given_labels, expand_class_numbers
 from edgetrain.models.runtime import weighting
 from edgetrain.tasks.base import Task
 
@@ -21,6 +22,15 @@ def checked_weights(task: Task, where: str, weights: Any, count: int) -> FloatAr
     return weighting.checked_weights(where, np.asarray(weights), count, find_steps(task.kind, task.y[0].shape))
 
 
+def convert_task_labels(task: Task, where: str, y: Any, x: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Return the labels that a task's `load` has for the examples `x` as one array, also if they are given by head.
+
+    Raises:
+        DataFileInvalid: they do not fit the task's heads.
+    """
+    return convert_given_labels(where, y, task.output_heads, len(x) if x.ndim else 0, lambda _, part: np.asarray(part))
+
+
 def checked_examples(
     task: Task, where: str, x: npt.NDArray[Any], y: npt.NDArray[Any]
 ) -> tuple[FloatArray, npt.NDArray[Any]]:
@@ -29,6 +39,8 @@ def checked_examples(
     Raises:
         DataFileInvalid: the message names the first wrong sample, counted from 0, and what was expected.
     """
+    if task.output_heads:
+        y = expand_class_numbers(where, y, task.output_heads)
     return examples.checked_examples(
         where,
         x,

@@ -9,7 +9,7 @@ import keras
 
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import ModelShapes
-from edgetrain.tasks.keras_internals import layers_within
+from edgetrain.tasks.keras_internals import declared_outputs, layers_within
 from edgetrain.tasks.models import find_final_activation, get_named_inputs, split_into_inputs
 
 
@@ -71,12 +71,23 @@ def shapes_of(model: Any) -> ModelShapes:
     if not example or () in answers or None in (*example, *chain(*answers)):
         made = " and ".join(map(str, answers))
         raise TaskInvalid(f"the model's output for an example {example} is {made}: expected known dimensions")
-    names = _names_of(model.output_names, answers) if len(answers) > 1 else ()
+    names = name_numbers(name_outputs(model), answers) if len(answers) > 1 else ()
     answer, named = (len(names),) if names else answers[0], tuple(inputs) if len(inputs) > 1 else ()
     return ModelShapes(example, answer, find_final_activation(model), named, names, *_numbers_of(model))
 
 
-def _names_of(outputs: Sequence[str], answers: Sequence[tuple[int, ...]]) -> tuple[str, ...]:
+def name_outputs(model: Any) -> tuple[str, ...]:
+    """Return the names of a functional model's outputs. Those of one layer or one subclass get their keys, or are numbered as in Keras."""
+    names = tuple(getattr(model, "output_names", None) or ("output",))
+    if len({*names}) == len(names):
+        return names
+    structure = declared_outputs(model)
+    if isinstance(structure, dict) and len(structure) == len(names):
+        return tuple(sorted(structure))
+    return tuple(f"output_{number}" for number in range(1, len(names) + 1))
+
+
+def name_numbers(outputs: Sequence[str], answers: Sequence[tuple[int, ...]]) -> tuple[str, ...]:
     """Name each number of several outputs: after its output, with its position if the output has more than one."""
     sizes = dict(zip(outputs, map(prod, answers), strict=True))
     return tuple(name if size == 1 else f"{name}_{place}" for name, size in sizes.items() for place in range(size))

@@ -5,6 +5,7 @@ Importing this module imports TensorFlow.
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
@@ -117,6 +118,22 @@ def find_final_activation(model: Any) -> str | None:
     if len(last) == 1 and last <= set(PROBABILITY_OPERATORS):
         return last.pop().lower()
     return None
+
+
+def find_output_activations(model: Any) -> tuple[str | None, ...]:
+    """Return for each output of a functional model `softmax` or `sigmoid` if it ends in one, otherwise None."""
+    by_output = [[last] for last in find_last_operators(model)]
+    if len(by_output) != len(model.outputs):  # some outputs are concatenations
+
+        def compute_output(at: int, *tensors: Any) -> Any:
+            return tree.flatten(model(tree.pack_sequence_as(model.input, tensors), training=False))[at]
+
+        by_output = [
+            _trace_last_operators(partial(compute_output, at), model.inputs) for at in range(len(model.outputs))
+        ]
+    return tuple(
+        last[0].lower() if len({*last}) == 1 and last[0] in PROBABILITY_OPERATORS else None for last in by_output
+    )
 
 
 def append_activation(model: Any, activation: str | None) -> Any:

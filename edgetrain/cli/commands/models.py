@@ -74,6 +74,8 @@ def list_(
 def _name_origin(version: "ModelVersion") -> str | None:
     if "weights_of" in version.lineage:
         return f"version {version.lineage['weights_of']}, with other thresholds"
+    if "simulation" in version.lineage:
+        return f"simulation {version.lineage['simulation']}"
     return version.lineage.get("run_id") or version.lineage.get("source")
 
 
@@ -123,7 +125,7 @@ def show(
         *(
             (name, _lineage_value(name, value))
             for name, value in document.lineage.items()
-            if name not in ("privacy", "example_uses", "quality", "assessment", "probabilities", CLIENT_MEANS)
+            if name not in ("privacy", "example_uses", "quality", "assessment", "probabilities", "heads", CLIENT_MEANS)
         ),
     ]
     console.table(("", ""), facts)
@@ -209,9 +211,7 @@ def download(
             raise UsageError(
                 f"--version and --client are for a task, and {model} is a folder: leave them out, or name its subfolder clients/CLIENT"
             )
-        done = export(
-            model, out, format=format_.value, columns=columns, pictures=pictures, task=task, progress=console.NOTES
-        )
+        done = export(model, out, format=format_.value, columns=columns, pictures=pictures, task=task, progress=console)
     elif task is not None:
         raise UsageError(f"--task is for a saved folder, and {model} is a task: give the task's file in its place")
     else:

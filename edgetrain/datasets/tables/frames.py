@@ -137,6 +137,15 @@ def convert_to_array(where: str, values: Any) -> npt.NDArray[Any]:
         raise DataFileInvalid(f"{where} is not an array: expected rows of the same shape") from error
 
 
+def count_examples(x: Any) -> int:
+    """Return the number of examples in an array, a DataFrame, a list, or a dict of named inputs; 0 for anything else."""
+    if isinstance(x, Mapping):
+        return count_examples(next(iter(x.values()), None))
+    if hasattr(x, "shape"):
+        return int(x.shape[0]) if len(x.shape) else 0
+    return len(x) if isinstance(x, list | tuple) else 0
+
+
 def convert_labels(where: str, values: Any) -> npt.NDArray[Any]:
     """Return labels as an array.
 

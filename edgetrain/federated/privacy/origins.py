@@ -28,6 +28,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.assessment import ASSESSMENT
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
+from edgetrain.contracts.heads import HEAD_RESULTS
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
 from edgetrain.contracts.probabilities import PROBABILITIES, TASK_THRESHOLDS, THRESHOLDS
 from edgetrain.contracts.quality import QUALITY
@@ -45,7 +46,7 @@ PUBLISHED: Final = frozenset(
     | {THRESHOLDS, TASK_THRESHOLDS}  # the task's, or an operator's
 )
 #: Files, and entries of a lineage, that are measured on the test set, and that a private run has only if that is public.
-PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, keys.REFERENCE_FILE})
+PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT, PROBABILITIES, HEAD_RESULTS, keys.REFERENCE_FILE})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.

@@ -56,6 +56,8 @@ TEXT_COLUMNS: Final = "text_columns"
 SHAPED_NUMBERS: Final = "shaped_numbers"
 #: The client decides classes by `thresholds`. Only measuring needs that, so others still train.
 THRESHOLDS: Final = "thresholds"
+#: The model has several heads, whose labels and tallies have a part for each.
+HEADS: Final = "heads"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The client can tell with a tally what it has left out. No round requires it.
@@ -74,6 +76,7 @@ FEATURES: Final = frozenset(
         TEXT_COLUMNS,
         SHAPED_NUMBERS,
         THRESHOLDS,
+        HEADS,
         AVERAGE_BOXES,
         ROUNDED_FEATURES,
         TRAIN_METRICS,
@@ -116,6 +119,7 @@ def list_program_features(spec: TaskSpec) -> tuple[str, ...]:
     needed[TEXT_COLUMNS] = spec.text_inputs > 0
     needed[SHAPED_NUMBERS] = spec.has_shaped_numbers
     needed[THRESHOLDS] = spec.thresholds is not None
+    needed[HEADS] = bool(spec.heads)
     needed[ROUNDED_FEATURES] = spec.has_rounded_features
     needed[AVERAGE_BOXES] = spec.averages_boxes  # other clients would report the metrics of other boxes
     kind = find_kind(spec)

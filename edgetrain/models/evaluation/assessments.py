@@ -12,6 +12,7 @@ from edgetrain.contracts.metrics import ACCURACIES, is_score, main_metric, noise
 from edgetrain.contracts.probabilities import RARE
 from edgetrain.contracts.verdicts import Verdict
 from edgetrain.models.evaluation.detectors import TESTED_BY, describe_test_clients
+from edgetrain.models.evaluation.heads import combine_head_verdicts
 from edgetrain.models.evaluation.naive_answers import NaiveComparison, compare_with_naive
 from edgetrain.models.evaluation.probabilities import write_thresholds_line
 
@@ -55,6 +56,8 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
     """Return the verdict on an assessed model. `remedy` names the settings that may train it better."""
     if metrics and not is_score(found.metric):  # an earlier release has stored the task's first metric
         found = found.model_copy(update={"metric": main_metric(metrics)})
+    if found.heads:
+        return _judge_heads(metrics, found, remedy).model_copy(update={"assessment": found})
     known = _judge_results(metrics, found, remedy, is_private=is_private).model_copy(update={"assessment": found})
     if found.new_clients is None:
         return known
@@ -71,6 +74,23 @@ def judge_assessment(metrics: Mapping[str, float], found: Assessment, remedy: st
         return verdict
     warning = new.warning.replace("Warning: ", "Warning: for new clients, ", 1)
     return verdict.model_copy(update={"warning": warning, "advice": known.advice or new.advice})
+
+
+def _judge_heads(metrics: Mapping[str, float], found: Assessment, remedy: str) -> Verdict:
+    """Return the verdict on a model with several outputs, each of which is compared with its own constant answer."""
+    verdicts = {}
+    for name, results in found.heads.items():
+        own = results.model_copy(update={"tested_by": found.tested_by})
+        verdicts[name] = _judge_results({}, own, remedy, is_private=False)
+    summary = f"It was measured on {_describe_examples(found)}."
+    if found.metric in metrics:
+        value = format_metric(found.metric, metrics[found.metric])
+        summary = f"Its {name_metric(found.metric)} is {value} on {_describe_examples(found)}."
+    return combine_head_verdicts(summary, verdicts, remedy)
+
+
+def _describe_examples(found: AnswerResults) -> str:
+    return counted(found.examples, "test example") + TESTED_BY[found.tested_by] + describe_test_clients(found.clients)
 
 
 def name_main_score(found: AnswerResults) -> str:
@@ -92,9 +112,7 @@ def _judge_results(metrics: Mapping[str, float], found: AnswerResults, remedy: s
     """Return the verdict on the results of one test."""
     name = name_first_metric(found)
     value = metrics.get(found.metric, found.scores.get(name))
-    examples = (
-        counted(found.examples, "test example") + TESTED_BY[found.tested_by] + describe_test_clients(found.clients)
-    )
+    examples = _describe_examples(found)
     result = f"It was measured on {examples}"
     if value is not None:
         result = (

@@ -1,6 +1,6 @@
 """A model's answers, and their form in JSON."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 from typing import Any, Final, Self
@@ -12,6 +12,7 @@ from edgetrain.common.array_types import Float64
 from edgetrain.common.decisions import decide_classes
 from edgetrain.contracts import Kind
 from edgetrain.contracts.drift import Counts
+from edgetrain.contracts.heads import Head, locate_heads
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.federated.fleet.histograms import add_counts
 from edgetrain.inputs.declarations import (
@@ -77,9 +78,20 @@ class Answers:
             return np.asarray(np.ptp(self.values.round(PROBABILITY_DECIMALS), axis=-1) == 0)
         return np.zeros(self.values.shape[:-1], bool)
 
+    def split_heads(self) -> dict[str, "Answers"]:
+        """Return the probabilities or numbers of each head by its name, as if it were a model of its own."""
+        found = {}
+        for head, values in split_head_values(self.interface.heads or (), self.interface.kind, self.values):
+            own = {"kind": head.kind, "labels": head.labels, "steps": head.steps, "heads": None}
+            found[head.name] = Answers(self.interface.model_copy(update=own), values)
+        return found
+
     def to_documents(self) -> list[dict[str, Any]]:
         """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
         documents = self._format_answers()
+        for name, answers in self.split_heads().items():
+            for document, own in zip(documents, answers.to_documents(), strict=True):
+                document.setdefault("heads", {})[name] = own
         if self.spans:
             documents = [name_times(span) | one for span, one in zip(self.spans, documents, strict=True)]
         if self.instances:
@@ -147,6 +159,18 @@ def convert_outputs(interface: ModelInterface, raw: npt.NDArray[Any], *, are_pro
     if are_probabilities:
         return complete_probabilities(interface.kind, raw)
     return logits_to_probabilities(interface.kind, raw)
+
+
+def split_head_values(heads: Sequence[Head], kind: Kind | None, values: Float64) -> Iterator[tuple[Head, Float64]]:
+    """Yield each head with its probabilities or numbers, [instances, *steps, labels], from the `values` of a task of this kind."""
+    for head, place in locate_heads(heads):
+        outputs = values[:, place].reshape(len(values), *head.steps, -1)
+        if head.kind == "regression":
+            yield head, outputs
+        elif head.are_probabilities or kind == "multilabel":
+            yield head, complete_probabilities(head.kind, outputs)
+        else:
+            yield head, logits_to_probabilities(head.kind, outputs)
 
 
 def parse_answers(

@@ -8,6 +8,7 @@ from typing import Any, Final
 from edgetrain import keys, limits
 from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
 from edgetrain.contracts.columns import IGNORED, column_entries
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import InputColumn, ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.inputs.arrays.spec import ARRAYS
@@ -46,6 +47,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         missing=() if table is None else table["missing"],
         steps=spec.steps,
         thresholds=spec.thresholds,
+        heads=spec.heads or None,
         x_range=spec.preprocessing.get(X_RANGE),
         ink=_find_ink_levels(spec) if kind is ARRAYS else None,
         input=None if declared is None else declared.to_json(),
@@ -53,7 +55,7 @@ def describe_interface(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         most_instances=min(
             limits.PREDICTION_ROWS,
             max(settings.count_most_examples(spec.x.shape), 1),
-            max(_count_answers_per_reply(labels, spec.steps, SPAN_BYTES if kind.has_recordings else 0), 1),
+            max(_count_answers_per_reply(labels, spec.steps, spec.heads, SPAN_BYTES if kind.has_recordings else 0), 1),
             max(limits.PREDICTION_TEXT_INPUTS // (spec.text_inputs or 1), 1),
         ),
     )
@@ -87,7 +89,7 @@ def list_ignored_columns(spec: TaskSpec | DetectorSpec) -> tuple[str, ...]:
 
 def answer_fits(interface: ModelInterface) -> bool:
     """Return whether the answer for one instance fits within the size limit of a response."""
-    return _count_answers_per_reply(interface.labels, interface.steps) > 0
+    return _count_answers_per_reply(interface.labels, interface.steps, interface.heads or ()) > 0
 
 
 def _find_ink_levels(spec: TaskSpec) -> tuple[float, float] | None:
@@ -139,8 +141,17 @@ def _make_example_value(entry: Mapping[str, Any]) -> str | float | None:
     return {"date": "2024-01-31 12:00", "text": "A few words"}.get(entry["kind"], 0)
 
 
-def _count_answers_per_reply(labels: Sequence[str], steps: Sequence[int], span_bytes: int = 0) -> int:
+def _count_answers_per_reply(
+    labels: Sequence[str], steps: Sequence[int], heads: Sequence[Head], span_bytes: int = 0
+) -> int:
     """Return how many instances' answers fit within the size limit of a response, in the worst case."""
+    size = span_bytes + _count_answer_bytes(labels, steps)
+    size += sum(len(json.dumps(head.name)) + _count_answer_bytes(head.labels, head.steps) for head in heads)
+    return (limits.PREDICTION_BYTES - NOTE_BYTES) // size
+
+
+def _count_answer_bytes(labels: Sequence[str], steps: Sequence[int]) -> int:
+    """Return the most bytes of one answer in JSON."""
     names = [len(json.dumps(label)) + 2 for label in labels]
     step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))
-    return (limits.PREDICTION_BYTES - NOTE_BYTES) // (FIELD_BYTES + span_bytes + sum(names) + math.prod(steps) * step)
+    return FIELD_BYTES + sum(names) + math.prod(steps) * step

@@ -26,7 +26,7 @@ class Given:
     data: Any = None
     options: DataOptions = field(default_factory=DataOptions)
     test: Any = None
-    labels: Sequence[str] | None = None
+    labels: Sequence[str] | Mapping[Any, Sequence[str]] | None = None
     kind: Kind | None = None
     class_weight: Any = None
     thresholds: Any = None

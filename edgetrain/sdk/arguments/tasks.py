@@ -15,9 +15,11 @@ from edgetrain.contracts.learners import Linear, Trees
 from edgetrain.datasets.tables.frames import (
     convert_labels,
     convert_to_array,
+    count_examples,
     is_frame,
 )
 from edgetrain.errors import TaskNotFound, UsageError
+from edgetrain.inputs.arrays.head_labels import list_head_labels
 from edgetrain.inputs.base import InputSettings
 from edgetrain.sdk.arguments.given import RIGHT_DATA, Given, refuse
 from edgetrain.sdk.session import format_task_argument
@@ -79,7 +81,14 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
         raise UsageError(f"input_kind is {given.input_kind!r}: expected one of edgetrain.inputs, such as Arrays()")
     name, labels, example, origin = given.name or UNNAMED, given.labels, given.example, None
     check_name_is_free(name, "name")
-    if clients:
+    ys = []
+    if clients and (by_head := _list_labels_by_head(clients)):
+        example = _example_shape(*next(iter(clients.items())))
+        texts = {head: ys for head, ys in by_head.items() if any(y.dtype.kind in "US" for y in ys)}
+        if labels is None and texts:
+            labels = {head: _collect_classes(ys) for head, ys in texts.items()}
+            origin = TaskOrigin(kind="clients")
+    elif clients:
         ys = [convert_labels(f"client {client}", part[1]) for client, part in clients.items()]
         example = _example_shape(*next(iter(clients.items())))
         if labels is None and any(y.dtype.kind in "US" for y in ys):
@@ -93,7 +102,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             model,
             name,
             example,
-            labels=None if labels is None else tuple(labels),
+            labels=labels if isinstance(labels, Mapping | None) else tuple(labels),
             kind=given.kind,
             class_weight=given.class_weight,
             thresholds=given.thresholds,
@@ -103,7 +112,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             task_origin=origin,
         )
         task = make_task()
-        if clients and given.kind is None and given.learner is None and _has_soft_labels(task, ys):
+        if ys and given.kind is None and given.learner is None and _has_soft_labels(task, ys):
             return make_task(kind="regression", loss=_choose_loss_for_soft_labels(task, given))
         return task
 
@@ -133,6 +142,19 @@ def _choose_loss_for_soft_labels(task: Task, given: Given) -> str | None:
     if task.origins.get("loss") == COMPILE:
         return None
     return "binary_crossentropy" if ending == "sigmoid" else "categorical_crossentropy"
+
+
+def _list_labels_by_head(clients: Mapping[str, Sequence[Any]]) -> dict[Any, list[Any]]:
+    """Return the clients' labels for each head, by its name or its position; nothing unless they are given by head."""
+    found: dict[Any, list[Any]] = {}
+    for client, (x, y, *_) in clients.items():
+        count = count_examples(x)
+        has_text_columns = is_frame(y) and y.shape[1] > 1 and any(kind.kind not in "fiub" for kind in y.dtypes)
+        if isinstance(y, list | tuple) and len(y) == count:  # rows, unless other clients have heads
+            continue
+        for head, labels in (y if has_text_columns else list_head_labels(y, count) or {}).items():
+            found.setdefault(head, []).append(convert_labels(f"client {client}, head {head}", labels))
+    return found
 
 
 def _example_shape(client: str, part: Sequence[Any]) -> tuple[int, ...]:

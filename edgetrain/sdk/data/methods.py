@@ -43,7 +43,7 @@ class DataMethods:
         test_clients: str | float | Sequence[str] | None = None,
         clients: int | None = None,
         alpha: float | None = None,
-        labels: Sequence[str] | None = None,
+        labels: Sequence[str] | Mapping[str, Sequence[str]] | None = None,
         kind: Literal["classification", "multilabel", "regression"] | None = None,
         class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
         thresholds: Mapping[Any, float] | None = None,

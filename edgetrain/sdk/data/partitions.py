@@ -1,12 +1,14 @@
 """`edgetrain.partition`: divide a data set among clients."""
 
 from collections.abc import Mapping
+from functools import partial
 from numbers import Integral, Real
 from typing import Any, Final, Literal
 
 from edgetrain.datasets.owners import format_client_id
-from edgetrain.datasets.tables.frames import convert_to_array
+from edgetrain.datasets.tables.frames import convert_to_array, count_examples
 from edgetrain.errors import UsageError
+from edgetrain.inputs.arrays.head_labels import list_head_labels
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.tasks.partition import ALPHA, dirichlet, groups_of, iid, shards
 
@@ -29,7 +31,8 @@ def partition(
 
     Args:
         x: The examples: an array, a DataFrame, or a dict of named inputs.
-        y: Their labels. Numbers that are learned count as ten classes of equal size.
+        y: Their labels. Numbers that are learned count as ten classes of equal size. Of a dict or a list with labels for several
+            heads, the first decides.
         clients: The number of clients.
         method: `dirichlet` draws the clients' shares of each class (Hsu et al. 2019). `iid` gives each client an equal random part.
             `shards` sorts the examples by class, cuts them into shards, and deals these out (McMahan et al. 2017).
@@ -58,6 +61,16 @@ def partition(
             client: ({name: parts[client][0] for name, parts in by_name.items()}, labels)
             for client, (_, labels) in next(iter(by_name.values())).items()
         }
+    count = count_examples(x)
+    if (heads := list_head_labels(y, count)) and (isinstance(y, Mapping) or len(y) != count):
+        divide = partial(partition, y=next(iter(heads.values())), clients=clients, method=method)
+        divide = partial(divide, alpha=alpha, shards_per_client=shards_per_client, seed=seed)
+        by_head = {name: divide(labels) for name, labels in heads.items()}
+        divided = {}
+        for client, (examples, _) in divide(x).items():
+            own = {name: parts[client][0] for name, parts in by_head.items()}
+            divided[client] = examples, own if isinstance(y, Mapping) else type(y)(own.values())
+        return divided
     x, y = (
         values if hasattr(values, "iloc") else convert_to_array(name, values) for name, values in (("x", x), ("y", y))
     )

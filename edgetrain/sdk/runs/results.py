@@ -183,10 +183,12 @@ class Result:
             raise UsageError(describe_missing_network(self._spec.task))
         task = self._task() if model is None else task_named(model, self._spec)
         with quiet(), random_state_kept():
+            from edgetrain.tasks.export.heads import separate_outputs
             from edgetrain.tasks.export.inlining import inline_our_layers
             from edgetrain.tasks.export.keras_files import keras_model
 
-            return inline_our_layers(keras_model(task, self._spec, self.weights, self._frozen))
+            whole = inline_our_layers(keras_model(task, self._spec, self.weights, self._frozen))
+            return separate_outputs(whole, self._spec.heads)
 
     def state_dict(self) -> dict[str, npt.NDArray[Any]]:
         """Return the weights of a task with its own trainer as its functions get them: all of them, in their own types.

@@ -94,7 +94,7 @@ def simulate(
     test_clients: str | float | Sequence[str] | None = None,
     clients: int | None = None,
     alpha: float | None = None,
-    labels: Sequence[str] | None = None,
+    labels: Sequence[str] | Mapping[str, Sequence[str]] | None = None,
     kind: Literal["classification", "multilabel", "regression"] | None = None,
     class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
     thresholds: Mapping[Any, float] | None = None,
@@ -136,7 +136,8 @@ def simulate(
         test_clients: Test on whole clients instead, which do not train: about this share of them, or those with these names.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.
-        labels: The names of a Keras model's classes, in the order of its outputs. Default: the sorted names in the data, or numbers.
+        labels: The names of a Keras model's classes, in the order of its outputs; for several heads, a dict of them. Default: the
+            sorted names in the data, or numbers.
         kind: What a Keras model learns, if its loss does not show that; or what trees learn from data in memory.
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         thresholds: The probability from which each of a Keras model's classes is predicted, such as `{"fails": 0.04}`.

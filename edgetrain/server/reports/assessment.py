@@ -22,6 +22,12 @@ MAX_ROWS: Final = 250
 def assessment_tables(found: Assessment) -> list[Markup]:
     """Build the tables and plots of a model's results. Those for new clients come first."""
     trades = [*map(_tabulate_trade, found.trades)]
+    if found.heads and not (found.classes or found.numbers):  # otherwise all heads fit into one table
+        return [
+            part
+            for name, one in found.heads.items()
+            for part in (element("h3", f"Head {name}"), *_build_tables(one, {}))
+        ]
     if found.new_clients is None:
         return [*_build_tables(found, found.plotted, found.timeline), *trades]
     return [

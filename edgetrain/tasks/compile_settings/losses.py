@@ -8,7 +8,9 @@ import numpy as np
 import tensorflow as tf
 
 from edgetrain.contracts import Kind
+from edgetrain.contracts.heads import Head
 from edgetrain.errors import TaskInvalid
+from edgetrain.tasks.compile_settings.heads import describe_head
 from edgetrain.tasks.compile_settings.outputs import Outputs, Term, WeightedSum
 from edgetrain.tasks.keras_internals import compiled_with, wrapped_arguments
 from edgetrain.tasks.kinds import CLASSES, LOSSES, OF_LOGITS, loss_named
@@ -55,10 +57,14 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
         )
     if outputs.kind == "classification":
         outputs = replace(outputs, is_sparse="sparse" in names[0].lower() if name else _takes_numbers(first, outputs))
-    elif sparse := next((name for name in names if "sparse" in name.lower()), None):
+    elif len(outputs.names) > 1:
+        heads = [
+            _describe_head(outputs, at, losses[at][0] if at in losses else None) for at in range(len(outputs.names))
+        ]
+        outputs = replace(outputs, heads=tuple(heads))
+    elif "sparse" in names[0].lower():
         raise TaskInvalid(
-            f"the model is compiled with {sparse} for one of several outputs: expected categorical_crossentropy, and a column of labels "
-            "for each class"
+            f"the model is compiled with {names[0]}, and the task's kind is {kind}: expected classification"
         )
     # A named loss for classes takes logits, but a regression's output keeps its final activation.
     needs_ending = (
@@ -74,6 +80,14 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     return CompiledLoss(WeightedSum("the compiled loss", outputs, terms), outputs)
 
 
+def has_loss_for_classes(model: Any) -> bool:
+    """Return whether a model with one output is compiled with one of Keras's losses for classes or labels, such as a cross-entropy."""
+    given = keras.tree.flatten(compiled_with(model)[0])
+    if len(given) != 1 or given[0] is None or len(getattr(model, "outputs", None) or ()) > 1:
+        return False
+    return LOSSES.get(loss_named(_keras_name(_checked(given[0]))) or "") in ("classification", "multilabel")
+
+
 def apply_to_probabilities(name: str) -> Any:
     """Return the loss of this name for a regression whose model ends in a sigmoid or a softmax.
 
@@ -83,6 +97,25 @@ def apply_to_probabilities(name: str) -> Any:
     if known == CLASSES:
         return keras.losses.CategoricalCrossentropy()
     return keras.losses.BinaryCrossentropy() if known == "binary_crossentropy" else name
+
+
+def _describe_head(outputs: Outputs, at: int, loss: Any) -> Head:
+    """Return the head of the output at this position, which may have no loss."""
+    if loss is None:
+        return describe_head(outputs, at, None, wants_probabilities=False).model_copy(update={"has_loss": False})
+    name = loss_named(_keras_name(loss))
+    learned = LOSSES.get(name or "")
+    of_probabilities = learned not in (None, "regression") and name not in OF_LOGITS
+    head = describe_head(
+        outputs, at, learned, wants_probabilities=of_probabilities and not _config(loss).get("from_logits")
+    )
+    if (ignored := _config(loss).get("ignore_class")) is not None:
+        raise TaskInvalid(f"the loss of head {head.name} has ignore_class={ignored}: expected a class for every label")
+    if not head.is_one_hot:
+        return head
+    alone = Outputs((head.name,), (head.shape,), head.kind)
+    is_sparse = "sparse" in _keras_name(loss).lower() if name else _takes_numbers(loss, alone)
+    return head.model_copy(update={"is_sparse": is_sparse})
 
 
 def _checked(given: Any) -> Any:
@@ -121,7 +154,8 @@ def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
     """Return the kind of task by the losses' names, or else by the model's last activation. Several outputs are a row of numbers."""
     kinds, size = {LOSSES.get(loss_named(name) or "") for name in names}, outputs.shapes[0][-1]
     if len(outputs.names) > 1:
-        return "multilabel" if kinds == {"multilabel"} else "regression"
+        is_binary = kinds == {"multilabel"} and {*outputs.endings} in ({"sigmoid"}, {None})
+        return "multilabel" if is_binary else "regression"
     by_ending: dict[str | None, Kind] = {"softmax": "classification", "sigmoid": "multilabel"}
     kind = kinds.pop() or by_ending.get(ending) or ("regression" if size == 1 else None)
     if kind is None:

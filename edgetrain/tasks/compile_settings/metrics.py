@@ -17,7 +17,8 @@ from edgetrain.contracts import METRICS, SHORT_METRICS, find_metric
 from edgetrain.contracts.metrics import OVERLAPS, TOP
 from edgetrain.errors import TaskInvalid
 from edgetrain.models.runtime.metrics.task_metrics import can_measure, measured
-from edgetrain.tasks.compile_settings.outputs import Outputs, Term, WeightedSum, one_hot
+from edgetrain.tasks.compile_settings.losses import has_loss_for_classes
+from edgetrain.tasks.compile_settings.outputs import HeadMetric, Outputs, Term, WeightedSum, one_hot
 from edgetrain.tasks.keras_internals import (
     is_minimised,
     measured_with,
@@ -36,16 +37,22 @@ TOLERANCE: Final = 1e-4
 BY_SHAPE: Final = {"accuracy": "accuracy", "acc": "accuracy", "crossentropy": "crossentropy", "ce": "crossentropy"}
 
 
-def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[str, WeightedSum | None]:
+def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[str, WeightedSum | HeadMetric | None]:
     """Return the names of a compiled model's metrics, with the functions of those that Edgetrain does not have.
 
     Raises:
         TaskInvalid: one is neither Edgetrain's nor a mean over examples.
     """
-    found: dict[str, WeightedSum | None] = {}
+    found: dict[str, WeightedSum | HeadMetric | None] = {}
+    is_soft = outputs.kind == "regression" and ending is not None and has_loss_for_classes(model)
     for output, given in _given(model, outputs):
+        if outputs.heads:
+            found |= _translate_for_head(given, outputs, output)
+            continue
         if isinstance(given, str) and given in BY_SHAPE:
-            is_binary = outputs.shapes[output][-1] == 1 or outputs.kind == "multilabel"
+            is_binary = (
+                outputs.shapes[output][-1] == 1 or outputs.kind == "multilabel" or (is_soft and ending == "sigmoid")
+            )
             is_plain = len(outputs.names) == 1 and outputs.kind != "regression"
             full = f"{'binary' if is_binary else 'categorical'}_{BY_SHAPE[given]}"
             if is_plain:
@@ -59,8 +66,29 @@ def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[s
             found[given if isinstance(given, str) and SHORT_METRICS.get(given) == name else name] = None
         else:
             name = _own_name(metric, outputs.names[output] if len(outputs.names) > 1 else "")
-            found[name] = WeightedSum(name, outputs, [Term(output, _function_of(metric))])
+            function = _function_of(metric)
+            if is_soft and "accuracy" in getattr(wrapped_function(metric), "__name__", ""):
+                function = partial(_compare_with_likeliest, function, ending)
+            found[name] = WeightedSum(name, outputs, [Term(output, function)])
     return found
+
+
+def _translate_for_head(given: Any, outputs: Outputs, at: int) -> dict[str, WeightedSum | HeadMetric]:
+    """Return the name of a metric of the head at this position, with its function or with Edgetrain's equal metric."""
+    head, alone = outputs.heads[at], outputs.select(at)
+    if isinstance(given, str) and given in BY_SHAPE:
+        form = "binary" if head.shape[-1] == 1 or head.kind == "multilabel" else "categorical"
+        plain = "accuracy" if BY_SHAPE[given] == "accuracy" and head.kind != "regression" else None
+        sparse = "sparse_" if head.is_sparse and plain is None else ""
+        metric = keras.metrics.get(f"{sparse}{form}_{BY_SHAPE[given]}")
+    else:
+        metric = _resolved(given)
+        is_mean = isinstance(metric, keras.metrics.MeanMetricWrapper)
+        plain = None if is_mean else _equal_metric(metric, alone, outputs.endings[at])
+    name = _own_name(metric, head.name)
+    if plain is not None:
+        return {name: HeadMetric(at, plain)}
+    return {name: WeightedSum(name, outputs, [Term(at, _function_of(metric))])}
 
 
 def _given(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
@@ -144,6 +172,12 @@ def _sample(outputs: Outputs) -> tuple[Any, Any]:
 
 
 def _function_of(metric: Any) -> Any:
+    if (thresholds := getattr(metric, "init_thresholds", None)) not in (None, 0, 1 / 2):
+        raise TaskInvalid(
+            f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the same predictions: "
+            "expected the metric without that argument. A classifier's own thresholds apply to all of them, as in "
+            "thresholds = {1: 0.3} in the task's file or in `simulate`"
+        )
     if not isinstance(metric, keras.metrics.MeanMetricWrapper):
         raise TaskInvalid(
             f"the model is compiled with the metric {metric.name} ({type(metric).__name__}), which Edgetrain cannot compute with these "
@@ -154,6 +188,13 @@ def _function_of(metric: Any) -> Any:
     if name is not None and name.endswith("categorical_accuracy"):
         return partial(_is_among_the_first, arguments.get("k", TOP if "top_k" in name else 1))
     return lambda truth, answers: function(truth, answers, **arguments)
+
+
+def _compare_with_likeliest(accuracy: Any, ending: str, truth: Any, answers: Any) -> Any:
+    """Return an accuracy for labels between 0 and 1, each of which stands for its likeliest class."""
+    if ending == "sigmoid":
+        return accuracy(tf.cast(truth > 1 / 2, tf.float32), answers)
+    return accuracy(one_hot(tf.cast(tf.argmax(truth, -1, tf.int32), tf.float32), truth.shape[-1]), answers)
 
 
 def _is_among_the_first(count: int, truth: Any, answers: Any) -> Any:

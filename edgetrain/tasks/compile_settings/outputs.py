@@ -4,12 +4,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from math import prod
-from typing import Any
+from typing import Any, NamedTuple
 
 import tensorflow as tf
 from keras import tree
 
 from edgetrain.contracts import Kind
+from edgetrain.contracts.heads import Head
 from edgetrain.errors import TaskInvalid
 
 Tensor = Any
@@ -20,7 +21,8 @@ Function = Callable[[Tensor, Tensor], Tensor]
 class Outputs:
     """The outputs of a model: their `names` and `shapes` without the batch, and the `keys` if it returns a dict.
 
-    `is_sparse`: Keras gets classes as numbers, and not as a column for each.
+    `is_sparse`: Keras gets classes as numbers, and not as a column for each. Several outputs have `endings`, each one's final softmax or
+    sigmoid, and `heads` once their losses are known.
     """
 
     names: tuple[str, ...]
@@ -28,6 +30,25 @@ class Outputs:
     kind: Kind
     keys: tuple[str, ...] = ()
     is_sparse: bool = True
+    endings: tuple[str | None, ...] = ()
+    heads: tuple[Head, ...] = ()
+
+    @property
+    def head_names(self) -> tuple[str, ...]:
+        """Return the names by which `fit` takes the labels of the outputs."""
+        return self.keys if len(self.keys) == len(self.names) else self.names
+
+    @property
+    def structure(self) -> Any:
+        """Return a dict, a list or a single placeholder, as the model returns its outputs."""
+        if self.keys:
+            return dict.fromkeys(self.keys, 0)
+        return [0] * len(self.names) if len(self.names) > 1 else 0
+
+    def select(self, at: int) -> "Outputs":
+        """Return the head at this position as if it were the only output."""
+        head = self.heads[at]
+        return Outputs((head.name,), (head.shape,), head.kind, is_sparse=head.is_sparse)
 
     def split(self, rows: Tensor) -> list[Tensor]:
         """Return each output's part of a batch whose rows have the numbers of all."""
@@ -41,6 +62,9 @@ class Outputs:
     def truths(self, labels: Tensor) -> list[Tensor]:
         """Return a batch of labels as Keras expects them for each output."""
         labels, classes = tf.cast(labels, tf.float32), self.shapes[0][-1]
+        if self.heads:
+            parts = zip(self.heads, self.split(labels), strict=True)
+            return [_number_classes(part) if head.is_sparse else part for head, part in parts]
         if self.kind != "classification":
             return self.split(labels)
         if classes == 1:
@@ -66,6 +90,13 @@ class Outputs:
         )
 
 
+class HeadMetric(NamedTuple):
+    """One of Edgetrain's metrics, by its `name`, for the output at this position."""
+
+    output: int
+    name: str
+
+
 @dataclass(frozen=True)
 class Term:
     """A function of the labels and the values of one output, by its position, and the function's weight in a sum."""
@@ -81,6 +112,11 @@ class WeightedSum:
     def __init__(self, name: str, outputs: Outputs, terms: Sequence[Term]) -> None:
         self.__name__, self.outputs, self._terms = name, outputs, terms
 
+    @property
+    def output(self) -> int:
+        """Return the position of the output that a metric is for."""
+        return self._terms[0].output
+
     def __call__(self, labels: Tensor, answers: Tensor) -> Tensor:
         """Return the value of each example, or of each of its steps if the model has one output."""
         truths, parts = self.outputs.truths(labels), self.outputs.split(answers)
@@ -95,6 +131,11 @@ class WeightedSum:
 def one_hot(labels: Tensor, classes: int) -> Tensor:
     """Return a column for each class, with operators that XNNPACK has."""
     return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - tf.constant([float(number) for number in range(classes)])))
+
+
+def _number_classes(flags: Tensor) -> Tensor:
+    """Return the numbers of one-hot classes."""
+    return tf.reduce_sum(flags * tf.constant([float(number) for number in range(flags.shape[-1])]), -1)
 
 
 def _of_each(function: Function, truth: Tensor, answers: Tensor) -> Tensor:

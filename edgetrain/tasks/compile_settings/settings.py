@@ -10,20 +10,23 @@ from edgetrain.common.text.validation_errors import sentence_of
 from edgetrain.contracts import ClientSettings, Kind
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import COMPILE, Task
+from edgetrain.tasks.compile_settings.heads import apply_labels, complete_head_metrics
 from edgetrain.tasks.compile_settings.losses import CompiledLoss, compiled_loss
 from edgetrain.tasks.compile_settings.metrics import compiled_metrics
 from edgetrain.tasks.compile_settings.optimizers import NAMES, client_settings
 from edgetrain.tasks.compile_settings.outputs import Outputs
 from edgetrain.tasks.keras_internals import declared_outputs
 from edgetrain.tasks.kinds import LOSSES, is_stated
-from edgetrain.tasks.model_shapes import functional
+from edgetrain.tasks.model_shapes import functional, name_numbers, name_outputs
+from edgetrain.tasks.models import find_output_activations
 
 
 def outputs_of(model: Any, kind: Kind = "regression") -> Outputs:
     """Return the outputs of a functional model."""
-    structure, names = declared_outputs(model), getattr(model, "output_names", None) or ("output",)
+    structure, names = declared_outputs(model), name_outputs(model)
     shapes = tuple(tuple(output.shape[1:]) for output in model.outputs)
-    return Outputs(tuple(names), shapes, kind, tuple(sorted(structure)) if isinstance(structure, dict) else ())
+    keys = tuple(sorted(structure)) if isinstance(structure, dict) else ()
+    return Outputs(names, shapes, kind, keys, endings=find_output_activations(model) if len(names) > 1 else ())
 
 
 def compiled_attributes(
@@ -38,7 +41,10 @@ def compiled_attributes(
     """
     attributes: dict[str, Any] = {}
     used: list[str] = []
-    if "metrics" not in stated and (metrics := compiled_metrics(model, replace(outputs, kind=task.kind), ending)):
+    if "metrics" not in stated and outputs.heads:
+        attributes |= complete_head_metrics(task, outputs, compiled_metrics(model, outputs, ending))
+        used.append("metrics")
+    elif "metrics" not in stated and (metrics := compiled_metrics(model, replace(outputs, kind=task.kind), ending)):
         attributes |= {"metrics": tuple(metrics), **{name: own for name, own in metrics.items() if own is not None}}
         used.append("metrics")
     optimizer = getattr(model, "optimizer", None)
@@ -56,7 +62,8 @@ def compiled_attributes(
 
 def loss_attributes(compiled: CompiledLoss) -> dict[str, Any]:
     """Return the attributes of a task with this loss."""
-    return {"loss": compiled.loss, "kind": compiled.outputs.kind, "compiled_loss": compiled}
+    heads = {"output_heads": compiled.outputs.heads} if compiled.outputs.heads else {}
+    return {"loss": compiled.loss, "kind": compiled.outputs.kind, "compiled_loss": compiled, **heads}
 
 
 def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
@@ -74,6 +81,9 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
                 f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: expected another kind or loss"
             )
         task, outputs = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE}), compiled.outputs
+        if outputs.heads:  # the task's data may already be imported under its `labels`, so these stay
+            named = apply_labels(outputs.heads, task.labels, name_numbers(outputs.names, outputs.shapes))
+            task = task.changed(output_heads=named.get("output_heads", outputs.heads))
     attributes = compiled_attributes(type(task), model, outputs, ending, stated)
     return task.changed(
         **{**attributes, "metrics": tuple(dict.fromkeys((*task.metrics, *attributes.get("metrics", ()))))}

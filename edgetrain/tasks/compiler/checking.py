@@ -187,6 +187,8 @@ def _likely_step(
 
     Numbers that may be the probabilities of an output's classes are scaled to the sum 1.
     """
+    if spec.kind == "regression" and spec.heads:  # their classes are one-hot already
+        return labels, reference.step(x, labels, factors)
     if spec.kind == "regression" and reference.compiled is not None and not spec.steps:
         parts = [np.asarray(part).reshape(len(x), -1) for part in reference.compiled.outputs.split(labels)]
         labels = np.hstack([part / part.sum(1, keepdims=True) if part.shape[1] > 1 else part for part in parts])

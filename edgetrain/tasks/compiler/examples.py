@@ -14,6 +14,7 @@ import numpy.typing as npt
 from keras import Model, layers
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.heads import locate_heads
 from edgetrain.tasks.compiler.built_programs import Ids
 from edgetrain.tasks.compiler.differentiating.settings import own_layers
 from edgetrain.tasks.compiler.lowering import title_of
@@ -73,7 +74,12 @@ def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt
     """Return labels for a batch, with as many different classes as possible; for a detector two objects in each image."""
     shape = (spec.program_batch, *spec.y[0].shape)
     if spec.kind == "regression":
-        return rng.random(shape, np.float32)
+        labels = rng.random(shape, np.float32)
+        for head, place in locate_heads(spec.heads):
+            if head.is_one_hot:
+                best = labels[:, place].reshape(-1, head.shape[-1]).argmax(1)
+                labels[:, place] = np.eye(head.shape[-1])[best].reshape(len(labels), -1)
+        return labels
     if spec.kind != "detection":
         count = classes if spec.kind == "classification" else 2
         return (rng.permutation(max(prod(shape), count))[: prod(shape)] % count).reshape(shape)

@@ -141,7 +141,8 @@ def loss_for(task: Task, model: Any, ending: str | None) -> KerasLoss:
 
 def metrics_for(task: Task, ending: str | None) -> dict[str, KerasLoss]:
     """Return the metrics that a task defines as functions. They are computed like losses, with the same arguments."""
-    own = [name for name in task.metrics if SHORT_METRICS.get(name, name) not in METRICS]
+    known = {*METRICS, *(name for head in task.output_heads for name in head.metrics)}
+    own = [name for name in task.metrics if SHORT_METRICS.get(name, name) not in known]
     return {name: KerasLoss(_own(task, name), task.kind, ending) for name in own}
 
 

@@ -76,7 +76,7 @@ class Reference:
         with self._compiled(has_own_loops=training or self.is_copied):
             parts = split_into_inputs(self.model, x)
             return np.asarray(
-                _joined(self.model(parts, training=True) if training else self.model.predict_on_batch(parts))
+                join_outputs(self.model(parts, training=True) if training else self.model.predict_on_batch(parts))
             )
 
     def step(
@@ -98,7 +98,9 @@ class Reference:
             y: Any = labels.astype(np.float32)
             if self.compiled is not None:
                 truths, outputs = [*map(np.asarray, self.compiled.outputs.truths(y))], declared_outputs(self.model)
-                y = tree.pack_sequence_as(0 if outputs is None else outputs, truths)
+                if outputs is None:  # a subclass
+                    outputs = self.compiled.outputs.structure
+                y = tree.pack_sequence_as(outputs, truths)
             if self.model.trainable_variables:
                 self.model.train_on_batch(split_into_inputs(self.model, x), y, sample_weight)
             falls = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
@@ -150,7 +152,7 @@ class _Recorded:
 
     def __call__(self, labels: Any, answers: Any, *weights: Any) -> Tensor:
         value = self._loss(labels, answers, *weights)
-        self._values.append((float(value), np.asarray(_joined(answers))))
+        self._values.append((float(value), np.asarray(join_outputs(answers))))
         return value
 
 
@@ -162,7 +164,7 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
         self._loss, self._steps = loss, steps
 
     def call(self, labels: Tensor, answers: Any) -> Tensor:
-        return self._loss.each(labels, _joined([*map(self._logits, tree.flatten(answers))]), self._steps)
+        return self._loss.each(labels, join_outputs([*map(self._logits, tree.flatten(answers))]), self._steps)
 
     def _logits(self, output: Tensor) -> Tensor:
         if self._loss.ending is None:
@@ -173,7 +175,8 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
         return tf.math.log(tf.maximum(output, TINY)) - tf.math.log(others)
 
 
-def _joined(outputs: Any) -> Tensor:
+def join_outputs(outputs: Any) -> Tensor:
+    """Return a model's only output, or the numbers of its several outputs as one row for each example."""
     first, *others = parts = tree.flatten(outputs)
     return tf.concat([tf.reshape(part, [len(part), -1]) for part in parts], 1) if others else first
 

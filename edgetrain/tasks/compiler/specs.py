@@ -41,6 +41,7 @@ def task_spec(
             **({AVERAGE_BOXES: True} if task.average_boxes else {}),
         },
         kind=task.kind,
+        heads=task.output_heads,
         run_defaults=task.run_defaults,
         training_defaults=task.training_defaults,
         weighted=task.weighted is True or class_weight is not None,

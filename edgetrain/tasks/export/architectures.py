@@ -95,6 +95,8 @@ def load_keras_file(path: Path, spec: TaskSpec, frozen: bytes | None) -> Any:
         with zipfile.ZipFile(path) as archive:
             _refuse_code(_drop_compile_settings(json.loads(archive.read("config.json"))))
         model = keras.models.load_model(path, compile=False, safe_mode=True)
+        if spec.heads:  # as in the program
+            model = adapt_to_examples(model, spec.x)
         compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
     except (KeyError, TypeError, ValueError, ProgramInvalid, zipfile.BadZipFile) as error:
         raise NeedsCode(f"its {path.name} does not give its model ({_shorten(error)})") from error
@@ -164,9 +166,9 @@ def _list_code(config: Any) -> Iterator[str]:
     if not isinstance(config, dict):
         return
     kind = config.get("class_name")
-    if kind is not None and kind not in PLAIN_VALUES:
-        if kind in REFUSED_CLASSES or not ALLOWED_MODULES.fullmatch(str(config.get("module"))):
-            yield str(config.get("config") if kind == "function" else kind)
+    is_allowed = kind not in REFUSED_CLASSES and ALLOWED_MODULES.fullmatch(str(config.get("module")))
+    if kind is not None and kind not in PLAIN_VALUES and not is_allowed:
+        yield str(config.get("config") if kind == "function" else kind)
     yield from _list_code([*config.values()])
 
 

@@ -6,6 +6,7 @@ Importing this module imports TensorFlow.
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,7 +16,6 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.common.array_types import Array
-from edgetrain.common.quiet import quiet
 from edgetrain.common.whole_files import stage_file
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid, UsageError
@@ -28,11 +28,14 @@ from edgetrain.tasks.compiler.examples import random_examples
 from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.freezing import Frozen, freeze
 from edgetrain.tasks.compiler.half_precision import shrink_file
+from edgetrain.tasks.compiler.reference import join_outputs
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
-from edgetrain.tasks.copies import own_classes
+from edgetrain.tasks.copies import build_unshared, own_classes
 from edgetrain.tasks.export.half_exports import save_keras_model
+from edgetrain.tasks.export.heads import separate_outputs
 from edgetrain.tasks.export.inlining import inline_our_layers
+from edgetrain.tasks.files.model_file import ShortTask
 from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.models import adapt_to_examples, append_activation
 from edgetrain.tasks.tensorflow_internals import ConverterError
@@ -48,17 +51,6 @@ SAVING_REMEDY: Final = (
 )
 #: Copies of the application import it by this name.
 written = stage_file
-
-
-def save_keras(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
-    """Write a version's model with its weights to `path`, a `.keras` file. `frozen` is the version's `model.tflite`, if it has one.
-
-    Raises:
-        UsageError: see `keras_model`.
-        ProgramInvalid: see `write_keras_file`.
-    """
-    with quiet():
-        write_keras_file(path, keras_model(task, spec, weights, frozen), spec, frozen)
 
 
 def freeze_and_compare(model: Any, spec: TaskSpec) -> Frozen:
@@ -89,7 +81,7 @@ def write_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
         explain_saving_errors(SAVING_REMEDY),
     ):
         model = inline_our_layers(model)
-        save_keras_model(model, fresh)
+        save_keras_model(separate_outputs(model, spec.heads), fresh)
         check_keras_file(fresh, model, spec, frozen)
 
 
@@ -120,7 +112,7 @@ def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | Non
         ValueError,
     ):  # functions of the user's own, which whoever loads it has to provide
         loaded = model
-    compare_outputs(path.name, lambda x: loaded(x, training=False), model, spec, frozen)
+    compare_outputs(path.name, lambda x: join_outputs(loaded(x, training=False)), model, spec, frozen)
 
 
 def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None = None) -> Any:
@@ -135,7 +127,10 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
         raise UsageError(
             f"task {task.name} no longer has the model {spec.model!r}: expected one of {', '.join(builders)}"
         )
-    model: Any = seeded(lambda: adapt_to_examples(builders[spec.model](), spec.x), INITIAL_SEED)
+    build = builders[spec.model]
+    if isinstance(task, ShortTask) and task.original is None and task.task_origin is None:
+        build = partial(build_unshared, build, spec.x.shape)
+    model: Any = seeded(lambda: adapt_to_examples(build(), spec.x), INITIAL_SEED)
     if weight_specs(model) != spec.weights:  # as after a training that tuned the backbone
         unfreeze(model)
     changed = f"model {spec.model} of task {task.name} has changed since the version was trained"

@@ -18,12 +18,12 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
 from edgetrain.contracts import ClientSettings, Kind, LabelScale, TaskOrigin, TensorSpec
 from edgetrain.contracts.learners import LearnerSettings
-from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.errors import ExtraMissing, TaskInvalid, UsageError
 from edgetrain.inputs.base import InputSettings
 from edgetrain.inputs.tables.columns import Columns
 from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Examples, ModelShapes, Task
 from edgetrain.tasks.example_identity import hold_out_rows
-from edgetrain.tasks.examples import checked_examples
+from edgetrain.tasks.examples import checked_examples, convert_task_labels
 from edgetrain.tasks.files.keras_import import import_keras
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
 from edgetrain.tasks.thresholds import read_thresholds_variable
@@ -92,7 +92,8 @@ class ShortTask(Task):
             return loaded  # type: ignore[return-value]
         if isinstance(loaded[0], tuple):
             return Examples(*loaded[0], *loaded[1])
-        x, y = checked_examples(self, f"task {self.name}", *map(np.asarray, loaded))
+        where, x = f"task {self.name}", np.asarray(loaded[0])
+        x, y = checked_examples(self, where, x, convert_task_labels(self, where, loaded[1], x))
         tested = hold_out_rows(x, y, 1 / HELD_OUT, 0)
         return Examples(x[~tested], y[~tested], x[tested], y[tested], is_drawn=True)
 
@@ -178,6 +179,7 @@ def _of_model(
     """Return the task's class: the file's `settings`, or else what the model was compiled with, or else what follows from its shapes."""
     import keras
 
+    from edgetrain.tasks.compile_settings.heads import apply_labels
     from edgetrain.tasks.compile_settings.losses import apply_to_probabilities, compiled_loss
     from edgetrain.tasks.compile_settings.settings import compiled_attributes, loss_attributes, outputs_of
     from edgetrain.tasks.copies import copy_of
@@ -195,6 +197,12 @@ def _of_model(
         settings = {**settings, "loss": apply_to_probabilities(settings["loss"])}
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))
     of_loss = {} if compiled is None else loss_attributes(compiled)
+    if compiled is not None and compiled.outputs.heads and "labels" in settings:
+        settings = {**settings, **apply_labels(compiled.outputs.heads, settings["labels"], shapes.outputs)}
+    elif isinstance(settings.get("labels"), Mapping):
+        raise TaskInvalid(
+            "labels is a dict: expected a list, or a model with several outputs that is compiled with their losses"
+        )
     following = _following(shapes, {**of_loss, **settings})
     client = settings.get("client", ClientSettings())
     stated = {*settings, *getattr(client, "model_fields_set", ())}

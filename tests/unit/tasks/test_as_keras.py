@@ -19,10 +19,9 @@ from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.preparing import prepared
-from edgetrain.tasks.export.keras_files import save_keras
-from edgetrain.tasks.export.onnx_files import save_onnx
 from edgetrain.tasks.files.loading import task_of_model
 from tests.helpers.fakes.tasks import edited
+from tests.helpers.keras_exports import save_keras, save_onnx
 
 pytestmark = pytest.mark.tensorflow
 
@@ -144,7 +143,9 @@ def test_named_inputs_in_their_order_and_a_weighted_loss_for_each_output():
         trained_alike(model, X, y, theirs),
         model.evaluate(*theirs, batch_size=COUNT, verbose=0, return_dict=True),
     )
-    assert found == pytest.approx({"loss": wanted["loss"], "price_mean_absolute_error": wanted["price_mae"]}, abs=1e-5)
+    is_right = (model.predict_on_batch(theirs[0])["late"] > 0.5) == y[:, :1]
+    expected = {"price_mean_absolute_error": wanted["price_mae"], "late_accuracy_share": is_right.mean()}
+    assert found == pytest.approx({"loss": wanted["loss"], "total_loss": wanted["loss"], **expected}, abs=1e-5)
 
 
 class Penalised(layers.Layer):

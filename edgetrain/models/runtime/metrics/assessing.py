@@ -13,6 +13,7 @@ from edgetrain.contracts import SHORT_METRICS, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.contracts.assessment import (
     MAX_CONFUSED_CLASSES,
     MAX_TIMELINE_ANSWERS,
+    AnswerResults,
     Assessment,
     ClassCounts,
     ClientResult,
@@ -28,6 +29,7 @@ from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
 from edgetrain.limits import NEVER_LOGIT
 from edgetrain.models.runtime.metrics.calibration import find_miscalibration
+from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, score_naive_answers
 from edgetrain.models.runtime.metrics.task_metrics import answers_of
 from edgetrain.models.runtime.metrics.trades import count_trades
@@ -90,6 +92,21 @@ def assess_answers(
     `clients` has the client of each example, if whole clients are tested. Their intervals are never narrower than those over examples.
     `owners` has the name of each example's client, for the results by client. The inputs `x` give a regression's naive answers.
     """
+    if spec.heads:
+        whole = assess_metrics(spec, metrics, len(labels), clients).model_copy(
+            update={"clients": len({*clients}) or None}
+        )
+        if (
+            all(head.kind == "regression" for head in spec.heads) or spec.kind == "multilabel"
+        ):  # one row of the same kind
+            whole = assess_answers(
+                spec.model_copy(update={"heads": ()}), metrics, labels, answers, counted, clients, owners, x
+            )
+        by_head = {
+            name: assess_answers(one.spec, {}, one.labels, one.answers, clients=clients)
+            for name, one in split_heads(spec, labels, answers).items()
+        }
+        return with_head_results(whole, by_head)
     found, count = _assess_examples(spec, metrics, labels, answers, counted), len({*clients})
     if x is not None and spec.kind == "regression" and counted is None and len(x) == len(labels):
         naive = score_naive_answers(spec, found.metric, compute_naive_answers(spec, x), labels)
@@ -110,6 +127,16 @@ def assess_answers(
         low, high = found.intervals.get(name, ends)
         intervals[name] = min(low, ends[0]), max(high, ends[1])
     return found.model_copy(update={"clients": count or found.clients, "intervals": intervals})
+
+
+def with_head_results(whole: Assessment, by_head: Mapping[str, Assessment]) -> Assessment:
+    """Return a model's assessment with the results of its heads, each led by its accuracy or its error."""
+    heads = {}
+    for name, found in by_head.items():
+        fields = {field: getattr(found, field) for field in AnswerResults.model_fields}
+        metric = next((one for one in ("accuracy", MAE, RMSE) if one in found.scores), found.metric)
+        heads[name] = AnswerResults(**{**fields, "metric": metric, "worst": ()})
+    return whole.model_copy(update={"heads": heads})
 
 
 def _assess_probabilities(

@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain.common.array_types import Array, Float32
-from edgetrain.contracts import METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
+from edgetrain.contracts import METRICS, SHORT_METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
 from edgetrain.contracts.trainers import EXAMPLES
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.anchors import ssd_anchors
@@ -18,6 +18,7 @@ from edgetrain.models.detection.detections import Detection, detections_of
 from edgetrain.models.detection.scoring import average_precision
 from edgetrain.models.detection.thresholds import Thresholds, counts_of, thresholds_of
 from edgetrain.models.runtime.labels import CHECKS
+from edgetrain.models.runtime.metrics.heads import measure_heads
 from edgetrain.models.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
 from edgetrain.models.runtime.own_data import Inputs, as_array
 from edgetrain.models.runtime.programs import Program, SelfTrainingProgram
@@ -160,9 +161,10 @@ def scores_of(
     padding. For `only_defined` see `edgetrain.models.runtime.metrics.task_metrics.measured`.
     """
     if spec.kind != "detection":
-        known = [name for name in spec.metrics if name not in spec.own_metrics]
+        known = [name for name in spec.metrics if SHORT_METRICS.get(name, name) in METRICS]
         kept = slice(None) if counted is None else counted
         values = measured(spec.kind, known, labels[kept], answers[kept], spec.thresholds, only_defined=only_defined)
+        values |= measure_heads(spec, labels, answers, only_defined=only_defined)
         values |= {} if measure is None else measure(labels, answers, counted)
         return {name: values[name] for name in spec.metrics if name in values}
     if only_defined and not (labels[..., 0] >= 0).any():

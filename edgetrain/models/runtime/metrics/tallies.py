@@ -3,7 +3,8 @@
 A tally has the number of examples and of rows, then the parts that the task's metrics need
 (`edgetrain.models.runtime.metrics.tally_parts`). With `constant_box`, a detector's tally also has the counts for its baseline. Devices send
 these; sites keep the layout of earlier releases. A `detailed` tally also has the counts of each class, or the sums of each number,
-whichever metrics the task names. It is never sent. A forecast's tally always has the sums for its constant and its naive answers.
+whichever metrics the task names. It is never sent. A forecast's tally always has the sums for its constant and its naive answers,
+and that of a model with several heads those for the constant answer of each.
 """
 
 import math
@@ -25,9 +26,17 @@ from edgetrain.contracts.quality import Findings
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.models.detection.findings import findings_of
 from edgetrain.models.detection.thresholds import Thresholds, thresholds_of
-from edgetrain.models.runtime.metrics.assessing import assess_answers, assess_counts, assess_errors, assess_metrics
+from edgetrain.models.runtime.metrics.assessing import (
+    assess_answers,
+    assess_counts,
+    assess_errors,
+    assess_metrics,
+    with_head_results,
+)
 from edgetrain.models.runtime.metrics.calibration import find_shifted_class
 from edgetrain.models.runtime.metrics.evaluation import Tested, evaluate, evaluated, join_pieces, predicted, tested
+from edgetrain.models.runtime.metrics.head_tallies import find_head_recipe, list_verdict_parts, select_head_sums
+from edgetrain.models.runtime.metrics.heads import describe_as_task
 from edgetrain.models.runtime.metrics.naive_answers import name_naive_forecasts
 from edgetrain.models.runtime.metrics.tally_parts import (
     Formula,
@@ -248,6 +257,16 @@ def assess_tally(spec: TaskSpec, tally: Tally, *, detailed: bool = False) -> Ass
     """
     sums, rows = _sums(spec, _layout_of(spec, constant_box=False, detailed=detailed), tally), int(tally[ROWS])
     known = assess_metrics(spec, metrics_of(spec, tally, detailed=detailed), examples_of(tally))
+    by_head = {}
+    for head in filter(lambda one: one.has_loss, spec.heads):
+        alone = describe_as_task(spec, head)
+        own = assess_metrics(alone, {}, examples_of(tally))
+        by_head[head.name] = _assess_sums(own, alone, select_head_sums(head, sums), rows * math.prod(head.steps))
+    return with_head_results(_assess_sums(known, spec, sums, rows), by_head)
+
+
+def _assess_sums(known: Assessment, spec: TaskSpec, sums: Mapping[str, Tally], rows: int) -> Assessment:
+    """Add what follows from the parts of a tally with this many rows."""
     if "naive" in sums:
         known = known.model_copy(update={"naive": read_naive_errors(name_naive_forecasts(spec), sums["naive"], rows)})
     if "labels" in sums and spec.labels:
@@ -346,9 +365,12 @@ def _layout_of(spec: TaskSpec, constant_box: bool, detailed: bool = False) -> _L
     """Take the metrics in their order, as far as they fit, and share the remaining room among their histograms."""
     parts, metrics = dict[str, Part](), dict[str, tuple[Part, Formula]]()
     for metric in ("loss", *(("ap50", "ap") if spec.kind == "detection" else spec.metrics)):
-        part, formula = recipe_of(spec, metric)
+        part, formula = find_head_recipe(spec, metric) or recipe_of(spec, metric)
         if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name], metrics[metric] = part, (part, formula)
+    for part in list_verdict_parts(spec):
+        if _size({**parts, part.name: part}.values(), MIN_BINS) <= limits.TALLY_NUMBERS:
+            parts[part.name] = part
     if constant_box and spec.kind == "detection" and "ap50" in metrics:
         room = limits.TALLY_NUMBERS - _size(parts.values(), MIN_BINS)
         part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))

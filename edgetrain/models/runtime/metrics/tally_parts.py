@@ -27,6 +27,7 @@ from edgetrain.models.detection.scoring import Matches, matches_of
 from edgetrain.models.detection.thresholds import ScoreCounts
 from edgetrain.models.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
 from edgetrain.models.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
+from edgetrain.models.runtime.metrics.heads import split_heads
 from edgetrain.models.runtime.metrics.naive_answers import compute_naive_answers, measure_errors
 from edgetrain.models.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.models.runtime.metrics.task_metrics import answers_of, measured, numbers_of
@@ -72,6 +73,14 @@ class Sample:
     def classes(self) -> Answers:
         """Return the answers in the format of the class metrics."""
         return answers_of(self.spec.kind, self.labels, self.answers, self.spec.thresholds)
+
+    @cached_property
+    def heads(self) -> dict[str, "Sample"]:
+        """Return the sample of each head, by its name."""
+        by_head = split_heads(self.spec, self.labels, self.answers)
+        return {
+            name: Sample(one.spec, Tested(one.labels, one.answers, None, math.nan)) for name, one in by_head.items()
+        }
 
     @cached_property
     def matches(self) -> dict[int, Matches]:

@@ -1,0 +1,39 @@
+"""The parts of a tally for a model with several heads. Each head is counted as a model of its own would be."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from math import prod
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.heads import Head
+from edgetrain.models.runtime.metrics.class_metrics import Counts
+from edgetrain.models.runtime.metrics.heads import describe_as_task
+from edgetrain.models.runtime.metrics.tally_parts import Formula, Part, recipe_of
+
+
+def find_head_recipe(spec: TaskSpec, metric: str) -> tuple[Part, Formula] | None:
+    """Return what clients count for a metric of one head, and its formula; None for any other metric."""
+    head = next((one for one in spec.heads if metric in one.metrics), None)
+    return None if head is None else _adapt_recipe(spec, head, head.metrics[metric])
+
+
+def list_verdict_parts(spec: TaskSpec) -> Iterator[Part]:
+    """Yield for each head the part from which its constant answer follows."""
+    for head in spec.heads:
+        if head.has_loss:
+            yield _adapt_recipe(spec, head, "r2_score" if head.kind == "regression" else "balanced_accuracy")[0]
+
+
+def select_head_sums(head: Head, sums: Mapping[str, Counts]) -> dict[str, Counts]:
+    """Return a head's parts of a tally, under the names that they have for a model with one output."""
+    prefix = f"{head.name}/"
+    return {name.removeprefix(prefix): part for name, part in sums.items() if name.startswith(prefix)}
+
+
+def _adapt_recipe(spec: TaskSpec, head: Head, metric: str) -> tuple[Part, Formula]:
+    part, formula = recipe_of(describe_as_task(spec, head), metric)
+    adapted = replace(
+        part, name=f"{head.name}/{part.name}", count=lambda sample, bins: part.count(sample.heads[head.name], bins)
+    )
+    # The tally's rows are examples, and the head's are their steps.
+    return adapted, lambda sums, rows, only_defined: formula(sums, rows * prod(head.steps), only_defined)

@@ -1,0 +1,68 @@
+"""Look at each head of a model as a model of its own, so that it is measured by the usual code (`edgetrain.contracts.heads`)."""
+
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.heads import Head, locate_heads
+from edgetrain.contracts.metrics import MAE
+from edgetrain.models.runtime.metrics.task_metrics import measured
+
+#: The least probability that has a logarithm in float32.
+MIN_PROBABILITY: Final = 1e-37
+
+
+class HeadAnswers(NamedTuple):
+    """A head's `labels` and its logits or numbers, in the format of a model with one output, which `spec` describes."""
+
+    head: Head
+    spec: TaskSpec
+    labels: Array
+    answers: Array
+
+
+def describe_as_task(spec: TaskSpec, head: Head) -> TaskSpec:
+    """Return the `task.json` by which a head is measured and compared with its constant answer."""
+    shape = head.steps if head.kind == "classification" else (head.size,)
+    own = {
+        "kind": head.kind,
+        "labels": head.labels,
+        "y": (spec.y[0].model_copy(update={"shape": shape}),),
+        "metrics": (MAE if head.kind == "regression" else "accuracy",),
+    }
+    return spec.model_copy(update={**own, "heads": (), "preprocessing": {}})
+
+
+def split_heads(spec: TaskSpec, labels: Array, answers: Array) -> dict[str, HeadAnswers]:
+    """Return the labels and the answers of each head that has a loss, by its name."""
+    found = {}
+    for head, place in locate_heads(spec.heads):
+        if not head.has_loss:
+            continue
+        truth, own = labels[:, place], answers[:, place]
+        if head.kind == "classification":
+            truth = truth.reshape(-1, *head.shape)
+            truth = truth.argmax(-1) if head.is_one_hot else (truth[..., 0] >= 0.5).astype(np.int64)
+            own = own.reshape(-1, *head.shape)
+        if head.are_probabilities:
+            own = _convert_to_logits(head, own)
+        found[head.name] = HeadAnswers(head, describe_as_task(spec, head), truth, own)
+    return found
+
+
+def measure_heads(spec: TaskSpec, labels: Array, answers: Array, *, only_defined: bool = False) -> dict[str, float]:
+    """Return the metrics that are computed from the answers of single heads. For `only_defined` see `measured`."""
+    found: dict[str, float] = {}
+    for head, _, truth, own in split_heads(spec, labels, answers).values():
+        values = measured(head.kind, head.metrics.values(), truth, own, only_defined=only_defined)
+        found |= {name: values[plain] for name, plain in head.metrics.items() if plain in values}
+    return found
+
+
+def _convert_to_logits(head: Head, probabilities: Array) -> Array:
+    logits = np.log(np.maximum(probabilities, MIN_PROBABILITY))
+    if not head.is_one_hot:
+        logits -= np.log(np.maximum(1 - probabilities, MIN_PROBABILITY))
+    return np.asarray(logits)

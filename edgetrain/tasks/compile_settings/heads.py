@@ -1,0 +1,118 @@
+"""Describe the heads of a compiled model with several outputs, name their classes, and complete their metrics."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from edgetrain.contracts import METRICS, Kind
+from edgetrain.contracts.heads import TOTAL_LOSS, Head, HeadKind, locate_heads
+from edgetrain.contracts.metrics import MAE
+from edgetrain.errors import TaskInvalid
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compile_settings.outputs import HeadMetric, Outputs, WeightedSum
+from edgetrain.tasks.model_shapes import name_numbers
+
+#: The metric of a head that was compiled without any.
+DEFAULT_METRICS: Final[Mapping[HeadKind, str]] = {
+    "classification": "accuracy",
+    "multilabel": "f1_score",
+    "regression": MAE,
+}
+
+
+def describe_head(outputs: Outputs, at: int, learned: Kind | None, *, wants_probabilities: bool) -> Head:
+    """Return the head of the output at this position. `learned` is the kind of task that its loss is for; None for a user's loss.
+
+    `wants_probabilities`: its loss reads the output as probabilities.
+    """
+    name, shape, ending = outputs.head_names[at], outputs.shapes[at], outputs.endings[at]
+    looks_like_classes = ending == "softmax" or (ending == "sigmoid" and shape == (1,))
+    kind: HeadKind = "regression"
+    if outputs.kind == "multilabel" or learned == "multilabel":
+        kind = "classification" if shape == (1,) or ending == "softmax" else "multilabel"
+    elif learned == "classification" or (learned is None and looks_like_classes):
+        kind = "classification"
+    # If all heads are binary, the program leaves their sigmoids out.
+    are_probabilities = outputs.kind != "multilabel" and (ending is not None or wants_probabilities)
+    if kind == "multilabel" and len(shape) > 1 and are_probabilities:  # such as the pixels of an autoencoder
+        kind = "regression"
+    labels = tuple(map(str, range(max(shape[-1], 2)))) if kind == "classification" else name_numbers([name], [shape])
+    return Head(
+        name=name,
+        kind=kind,
+        shape=shape,
+        labels=labels,
+        is_in_dict=name in outputs.keys,
+        are_probabilities=are_probabilities and kind != "regression",
+    )
+
+
+def apply_labels(heads: Sequence[Head], labels: Any, numbers: Sequence[str]) -> dict[str, Any]:
+    """Return the `output_heads` and the `labels` of a task that states `labels`.
+
+    These are either a name for each of the `numbers` in the row of all outputs, or the labels of some heads by their names or positions.
+
+    Raises:
+        TaskInvalid: a dict names no head, or has too many or too few labels for one.
+    """
+    names = [head.name for head in heads]
+    if isinstance(labels, list | tuple) and sorted(map(str, labels)) == sorted(
+        names
+    ):  # such as a table's label columns
+        return {"labels": name_numbers(names, [head.shape for head in heads])}
+    if not isinstance(labels, Mapping):
+        if not isinstance(labels, list | tuple) or len(labels) != len(numbers) or tuple(labels) == tuple(numbers):
+            return {}  # later checks refuse a wrong one
+        named = [
+            _rename(head, labels[place]) if len(head.labels) == head.size else head
+            for head, place in locate_heads(heads)
+        ]
+        return {"output_heads": tuple(named)}
+    if not labels.keys() <= {*names, *range(len(heads))}:
+        raise TaskInvalid(
+            f"labels has {', '.join(map(str, labels))}: expected some of the model's outputs: {', '.join(names)}"
+        )
+    named, row = [], [*numbers]
+    for at, (head, place) in enumerate(locate_heads(heads)):
+        own = labels.get(head.name, labels.get(at))
+        named.append(head if own is None else _rename(head, own))
+        if own is not None and len(own) == head.size:
+            row[place] = [f"{head.name}_{label}" for label in own]
+    return {"output_heads": tuple(named), "labels": tuple(row)}
+
+
+def _rename(head: Head, labels: Sequence[Any]) -> Head:
+    names = () if isinstance(labels, str) else tuple(map(str, labels))
+    if len(names) != len(head.labels) or len({*names}) < len(names):
+        raise TaskInvalid(
+            f"head {head.name} has the labels {labels!r}: expected {len(head.labels)} different names, "
+            f'as in labels={{"{head.name}": [...]}}'
+        )
+    return head.model_copy(update={"labels": names})
+
+
+def complete_head_metrics(
+    task: type[Task], outputs: Outputs, compiled: Mapping[str, WeightedSum | HeadMetric | None]
+) -> dict[str, Any]:
+    """Return the `metrics` of a task with heads, their functions, and the heads with theirs.
+
+    The total loss comes first, because no single head can say whether the model is better. A head without metrics gets a usual one.
+    """
+    metrics = {TOTAL_LOSS: task.loss, **compiled}
+    measured = {one.output for one in compiled.values() if one is not None}
+    for at, head in enumerate(outputs.heads):
+        if head.has_loss and at not in measured:
+            plain = DEFAULT_METRICS[head.kind]
+            metrics[_name_head_metric(head, plain)] = HeadMetric(at, plain)
+    heads = []
+    for at, head in enumerate(task.output_heads):
+        own = {name: one.name for name, one in metrics.items() if isinstance(one, HeadMetric) and one.output == at}
+        heads.append(head.model_copy(update={"metrics": own}))
+    functions = {name: one for name, one in metrics.items() if isinstance(one, WeightedSum)}
+    return {"metrics": tuple(metrics), "output_heads": tuple(heads), **functions}
+
+
+def _name_head_metric(head: Head, plain: str) -> str:
+    """Return a name whose ending shows in which direction the metric gets better (`edgetrain.contracts.metrics`)."""
+    name = re.sub(r"\W+", "_", f"{head.name}_{plain}").lower()
+    return f"{name}_share" if METRICS[plain].is_share else name
