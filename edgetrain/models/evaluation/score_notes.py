@@ -20,7 +20,7 @@ def explain_score(score: str, metrics: Iterable[str]) -> str | None:
 
 def explain_one_sided(metric: str) -> str:
     """Return why a metric says too little about a model. The text can follow "because"."""
-    return f"a model that nearly always gives the same answer can have perfect {name_metric(metric)}"
+    return f"the {name_metric(metric)} can be perfect for a model that nearly always gives the same answer"
 
 
 def describe_stop(choice: RoundChoice) -> str | None:
