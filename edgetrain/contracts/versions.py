@@ -1,6 +1,6 @@
 """The records of a published version: its manifest, who may download it, and whether it is live."""
 
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from pydantic import Field
 
@@ -8,6 +8,10 @@ from edgetrain import keys
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
 from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS
+
+#: The entry of an imported simulation's lineage with its id, and the one with the epsilons that the simulation has stated.
+SIMULATION: Final = "simulation"
+SIMULATED_PRIVACY: Final = "simulated_privacy"
 
 
 class GoldenTest(Contract):

@@ -1,8 +1,11 @@
 """JSON documents that commands print. Their schemas are in docs/reference/ (`make generate`)."""
 
-from typing import Any, Literal
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal, Self
 
-from pydantic import Field
+from pydantic import Field, PrivateAttr
 from pydantic.json_schema import SkipJsonSchema
 
 from edgetrain.contracts import (
@@ -13,6 +16,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.tasks import Carried
 from edgetrain.contracts.verdicts import InterfaceChange, Verdict
+from edgetrain.errors import UsageError
 
 
 class ImportDocument(Document):
@@ -169,6 +173,16 @@ class TrainDocument(Document):
     verdict: Verdict | None = Field(default=None, description="How good the model is.")
 
 
+@dataclass(frozen=True)
+class _Saver:
+    """The function that saves a training's model. It needs a connection, so it is no part of a document's value or of its deep copies."""
+
+    save: Callable[..., Path] | None = field(default=None, compare=False)
+
+    def __reduce__(self) -> tuple[type["_Saver"], tuple[()]]:
+        return _Saver, ()
+
+
 class TrainingDocument(Document):
     """`edgetrain train --json`, `edgetrain trainings show --json`: a central training on SageMaker."""
 
@@ -194,6 +208,23 @@ class TrainingDocument(Document):
     carried: Carried = ()
     interface_change: InterfaceChange | None = Field(default=None, description="Compared with the live version.")
     verdict: Verdict | None = Field(default=None, description="How good the model is.")
+    _saver: _Saver = PrivateAttr(default_factory=_Saver)
+
+    def with_saver(self, save: Callable[..., Path]) -> Self:
+        """Return the same document, whose `save` calls this function."""
+        document = self.model_copy()
+        document._saver = _Saver(save)
+        return document
+
+    def save(self, folder: str | Path, format: str | None = None, **options: Any) -> Path:  # noqa: A002 (as in `Result.save`)
+        """Do what `Training.save` does, if this is the result of `Training.wait`.
+
+        Raises:
+            UsageError: It is only the record of a training.
+        """
+        if self._saver.save is None:
+            raise UsageError(f"this is only the record of a training: use `edgetrain models download {self.task}`")
+        return self._saver.save(folder, format, **options)
 
 
 class TrainingSummary(Document):

@@ -1,12 +1,14 @@
-"""`edgetrain models import-pretrained`: register a pretrained detector as a version of task `objects`."""
+"""`edgetrain models import-pretrained`: register a saved simulation or a pretrained detector as a version."""
 
 from enum import StrEnum
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from edgetrain.cli import console
-from edgetrain.errors import NotDeployed
+from edgetrain.cli.display.verdicts import note_verdict
+from edgetrain.errors import NotDeployed, UsageError
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -21,15 +23,25 @@ class Model(StrEnum):
 
 
 def import_pretrained(
+    folder: Annotated[
+        Path | None,
+        typer.Argument(
+            metavar="[FOLDER]", help="The folder of `simulate --save`, in place of a detector.", show_default=False
+        ),
+    ] = None,
     *,
+    task: Annotated[
+        str | None, typer.Option(help="The task that gets the folder's model.", show_default="the simulation's")
+    ] = None,
     model: Annotated[
-        Model,
+        Model | None,
         typer.Option(
             "--model",
             help="`ssd-mobilenet-v2`: 23 classes, 10 MB; it becomes version 1. `detr-resnet-50`: COCO's 80 classes, downloaded from the "
             "Hugging Face hub (167 MB); it is too large for browsers and small devices.",
+            show_default="ssd-mobilenet-v2",
         ),
-    ] = Model.SSD,
+    ] = None,
     promote: Annotated[
         bool | None,
         typer.Option(
@@ -41,11 +53,19 @@ def import_pretrained(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Register a pretrained detector as a version of task `objects`."""
-    document = deployment.models.import_pretrained(model.value)
+    """Register a saved simulation as a version of its task, or a pretrained detector as a version of task `objects`."""
+    if folder is not None and model is not None:
+        raise UsageError("a folder cannot be combined with --model: expected one of them")
+    if folder is not None and promote:
+        raise UsageError(
+            "--promote is for pretrained detectors: leave it out. `edgetrain models promote` then compares the version with the live one"
+        )
+    document = deployment.models.import_pretrained(folder or (model or Model.SSD).value, task=task)
     if not as_json:
+        note_verdict(document.verdict)
+        origin = f"{document.source}, {document.licence}" if folder is None else document.source
         console.result(
-            f"{document.task} version {document.version} ({document.source}, {document.licence}) "
+            f"{document.task} version {document.version} ({origin}) "
             + ("is registered" if document.imported else "was already registered")
         )
     if model is Model.DETR if promote is None else promote:

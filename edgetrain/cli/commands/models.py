@@ -13,6 +13,7 @@ from edgetrain.cli.display import int8, scores
 from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder
+from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import printable
 from edgetrain.errors import DataInvalid, UsageError
 
@@ -204,7 +205,7 @@ def download(
 
     A task with its own trainer also gets state_dict.safetensors. Give the trainer's file, and its export writes the subfolder export.
     """
-    if is_model_folder(model):
+    if _names_saved_folder(model):
         from edgetrain.sdk.models.converting import export
 
         if version is not None or client is not None:
@@ -227,6 +228,13 @@ def download(
     console.result(f"{done.task} version {done.version} is in {out or place}")
     if done.int8 is not None:
         int8.show(done.int8)
+
+
+def _names_saved_folder(model: str) -> bool:
+    """Return whether a `ModelArgument` is a saved folder. A name means the task if its folder has that task's earlier download."""
+    from edgetrain.sdk.models.saved_files import read_task_of
+
+    return is_model_folder(model) and ("/" in model or read_task_of(from_home(model)) not in (model, None))
 
 
 @group.command()

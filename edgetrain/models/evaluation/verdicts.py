@@ -14,6 +14,7 @@ from edgetrain.contracts.quality import QUALITY, Quality
 from edgetrain.contracts.results import ModelResults
 from edgetrain.contracts.round_metrics import RoundChoice
 from edgetrain.contracts.verdicts import Verdict
+from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
 from edgetrain.models.evaluation.assessments import judge_assessment, judge_metrics, name_first_metric
 from edgetrain.models.evaluation.detectors import judge_detector
 from edgetrain.models.evaluation.omissions import (
@@ -45,6 +46,12 @@ UNMEASURED_THRESHOLDS: Final = (
 )
 CHOSEN_THRESHOLDS: Final = (
     "An operator has chosen its thresholds. Versions that continue from it keep them, until the task's own change."
+)
+
+#: The caveats of an imported simulation.
+SIMULATED: Final = "It was trained and measured in a simulation, and not on this deployment's test set."
+UNCHARGED: Final = (
+    "This deployment cannot check the simulation's epsilon, so it treats the version as trained without privacy."
 )
 
 
@@ -136,8 +143,8 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
     verdict = verdict_of(
         manifest.metrics,
         quality or read_quality_of(manifest),
-        is_federated=lineage.get("architecture") == "federated",
-        is_private=is_private(manifest),
+        is_federated=lineage.get("architecture") in ("federated", "simulated"),
+        is_private=is_private(manifest) or SIMULATED_PRIVACY in lineage,
         deviation=lineage.get(METRICS_DEVIATION),
         learner=lineage.get("learner"),
         task=manifest.task,
@@ -146,6 +153,10 @@ def verdict_on(manifest: Manifest, quality: ModelResults | None = None) -> Verdi
     if WEIGHTS_OF in lineage and MEASURED_IN not in lineage:
         verdict = verdict or Verdict(is_poor=False, summary=describe_thresholds(lineage.get(THRESHOLDS, {})))
         verdict = append_caveats(verdict, [UNMEASURED_THRESHOLDS])
+    if SIMULATION in lineage and MEASURED_IN not in lineage:
+        verdict = append_caveats(verdict, [SIMULATED])
+    if SIMULATED_PRIVACY in lineage:
+        verdict = append_caveats(verdict, [UNCHARGED])
     if verdict is None or TASK_THRESHOLDS not in lineage:
         return verdict
     return verdict.model_copy(update={"remarks": (*verdict.remarks, CHOSEN_THRESHOLDS)})

@@ -76,12 +76,13 @@ class PretrainedDocument(Document):
     version: int
     imported: bool = Field(description="False if it was already registered.")
     manifest_key: str = Field(description="Key of the manifest, in ModelsBucket.")
-    source: str = Field(description="Package or repository that contains the model.")
-    licence: str = Field(description="Licence of the model (SPDX).")
+    source: str = Field(description="Package or repository that contains the model, or its simulation.")
+    licence: str = Field(description="Licence of the model (SPDX); NOASSERTION for a simulation.")
     files: tuple[FileEntry, ...]
     endpoint: str | None = Field(
         default=None, description="The endpoint to which the command promoted the version; null if it did not."
     )
+    verdict: Verdict | None = Field(default=None, description="How good an imported simulation is.")
 
 
 class DetectedDocument(Document):
@@ -181,6 +182,14 @@ class PromoteDocument(Document):
     curl: str | None = Field(default=None, description="A request to the API, with the token in `$TOKEN`.")
 
 
+class HeadPredictionsDocument(Document):
+    """The answers of one of a model's several outputs. The fields are those of a model with one output."""
+
+    labels: tuple[str, ...]
+    values: list[list[Any]]
+    classes: tuple[str, ...] | None
+
+
 class PredictionsDocument(Document):
     """`edgetrain predict --json`."""
 
@@ -207,14 +216,21 @@ class PredictionsDocument(Document):
     ends: tuple[int | float | str, ...] | None = optional("Of each window, as `starts`.")
     at: tuple[int | float | str, ...] | None = optional("Of each forecast: the time that is forecast, as `starts`.")
     thresholds: tuple[float, ...] | None = optional("Those of the `labels` that have decided the classes.")
+    heads: dict[str, HeadPredictionsDocument] | None = optional(
+        "If the model has several outputs: the answers of each."
+    )
 
     @classmethod
     def from_result(cls, found: "Predictions") -> Self:
         """Return the document of a result."""
         objects = None if found.objects is None else [[one.row() for one in row] for row in found.objects]
-        return cls(
-            **{**vars(found), "values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
-        )
+        heads = {
+            name: HeadPredictionsDocument(labels=one.labels, values=one.values.tolist(), classes=one.classes)
+            for name, one in found.heads.items()
+        }
+        fields = {name: getattr(found, name) for name in cls.model_fields}
+        plain = {"values": found.values.tolist(), "lines": found.lines.tolist(), "objects": objects}
+        return cls(**{**fields, **plain, "heads": heads or None})
 
 
 #: Name of the schema's file -> the document.

@@ -60,10 +60,11 @@ class Part:
 
 @dataclass(frozen=True)
 class Parts:
-    """A whole input, and what was left out of it."""
+    """A whole input, and what was left out of it. `index` is that of a DataFrame."""
 
     parts: Sequence[Part]
     notes: Sequence[str] = ()
+    index: Any = None
 
 
 def read_parts(encoder: InputEncoder, data: Any) -> Parts:
@@ -94,7 +95,7 @@ def read_parts(encoder: InputEncoder, data: Any) -> Parts:
         inputs = encoder.apply_options(apply_header_option(inputs, reading), origin)
     elif options.given():
         raise UsageError(f"{options.given()[0]}= is not for bytes: expected a file's path, or a DataFrame")
-    return Parts([Part(inputs)])
+    return Parts([Part(inputs)], index=data.index if is_frame(data) else None)
 
 
 def _select_log_options(options: DataOptions) -> dict[str, Any]:

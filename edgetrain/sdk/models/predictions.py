@@ -4,7 +4,8 @@ import csv
 import re
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TextIO, Unpack
 
@@ -13,13 +14,15 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.clients.device.home import belongs_to_device
+from edgetrain.common.array_types import Array
 from edgetrain.common.decisions import decide_classes
 from edgetrain.common.quiet import quiet
 from edgetrain.common.text.chosen_thresholds import choose_thresholds
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import FORMULA, UNFIT
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import Kind, Manifest
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import ProgramInvalid, UsageError
@@ -32,7 +35,9 @@ from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
+from edgetrain.sdk.models.head_predictions import list_head_columns, split_predictions
 from edgetrain.sdk.models.inputs import read_parts
+from edgetrain.sdk.models.prediction_arrays import make_array, make_frame
 from edgetrain.sdk.models.recording_notes import RecordingNotes
 from edgetrain.sdk.wording.boundary import word_for_python
 from edgetrain.storage.base import parse_record
@@ -46,14 +51,17 @@ CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
 BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Predictions:
     """A model's answers for rows, arrays, images, or the windows of logs and sounds, in their order.
+
+    They behave like an array with one answer for each row: `len`, `np.asarray`, `frame["p"] = ...` and scikit-learn's metrics take them.
+    Classes whose names are all integers, numbers or booleans have that type there. Several labels are 0 or 1, and silence is None.
 
     Attributes:
         labels: The task's classes, labels or numbers.
         values: For each row and each of `labels`, the probability, the predicted number, or the score of the best object. If each step
-            has a class: [rows, *steps, labels].
+            has its own: [rows, *steps, labels].
         classes: The predicted class of each row; None if a row has no single class. It is empty for silence.
         lines: The number of each row in its table's file; otherwise counted from 0.
         notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers.
@@ -64,6 +72,9 @@ class Predictions:
         ends: Where it ends. For a forecast, this is the time of its last reading.
         at: The time that each forecast is for.
         thresholds: Those of the `labels` that have decided the classes; None if the most likely class has won.
+        kind: What the model has learned, such as `classification`.
+        outputs: The description of each head, if the model has several. `values` then has their numbers in one row, as Keras returns them.
+        row_index: The labels of the answered rows in the DataFrame that was given, if each row has one answer.
     """
 
     labels: tuple[str, ...]
@@ -78,11 +89,79 @@ class Predictions:
     ends: tuple[float | str, ...] | None = None
     at: tuple[float | str, ...] | None = None
     thresholds: tuple[float, ...] | None = None
+    kind: Kind | None = None
+    row_index: Any = field(default=None, repr=False)
+    outputs: tuple[Head, ...] = field(default=(), repr=False)
+
+    # Like an array, it has no hash.
+    __hash__ = None  # type: ignore[assignment]
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.tolist())
+
+    def __getitem__(self, rows: Any) -> Any:
+        if not isinstance(rows, str):
+            return self._answers[rows]
+        if rows not in self.heads:
+            raise KeyError(f"the model has no head {rows!r}: expected {', '.join(self.heads) or 'positions of rows'}")
+        return self.heads[rows]
+
+    def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
+        # Without a demand from NumPy it is a copy, so that a change of the user's column changes no answer.
+        return np.array(self._answers, dtype, copy=copy is not False)
+
+    def __eq__(self, other: object) -> Any:
+        """Compare each answer. Text is compared with the classes' names, also if these are numbers."""
+        given = np.asarray(other)
+        is_text = given.size > 0 and isinstance(given.flat[0], str)
+        return (make_array(self, as_text=True) if is_text else self._answers) == given
+
+    def __ne__(self, other: object) -> Any:
+        return ~(self == other)
+
+    @property
+    def shape(self) -> tuple[int, ...]:
+        """The shape of the array of answers."""
+        return self._answers.shape
+
+    @property
+    def ndim(self) -> int:
+        """The number of that array's axes."""
+        return self._answers.ndim
+
+    @cached_property
+    def heads(self) -> dict[str, "Predictions"]:
+        """The predictions of each head of a model with several outputs, by its name. `predictions["NAME"]` returns one of them."""
+        return split_predictions(self)
+
+    @cached_property
+    def _answers(self) -> Array:
+        answers = make_array(self).view()
+        answers.flags.writeable = False
+        return answers
+
+    def tolist(self) -> list[Any]:
+        """Return the answers as Python's own values."""
+        return [*self._answers.tolist()]
+
+    def to_frame(self) -> Any:
+        """Return a DataFrame with the column `prediction`, and `probability_CLASS` for each class.
+
+        It has the index of the DataFrame that was given, so `frame.join(...)` is right even if rows were left out. The rows of a file have
+        their `line`. Images and windows have columns for their files and times. Several numbers are in `prediction_LABEL`.
+
+        Raises:
+            ExtraMissing: pandas is not installed.
+        """
+        return make_frame(self)
 
     def write(self, file: TextIO, *, header: bool = True) -> None:
         """Write them as CSV: the file if there are `files`, the line or a window's times, the class, and a column for each label.
 
-        If each step has a class, each step has a row. A detector has a row for each object, or an empty one for an image without any.
+        If each step has a class or numbers, it has a row. A detector has a row for each object, or an empty one for an image without any.
         A forecast's column is called `prediction` if its label is the name of an earlier column.
         """
         rows = self._list_rows()
@@ -111,16 +190,24 @@ class Predictions:
             for place, found in zip(places, self.objects, strict=True):
                 yield from [[*place, labels[one.label], *one.row()[1:]] for one in found] or [[*place, *[""] * 6]]
             return
+        if self.outputs:
+            titles, cells = zip(*list_head_columns(self), strict=True)
+            yield [*first, *map(_as_text, titles)]
+            texts = (map(_as_text if one.dtype == object else "{:.7g}".format, one.tolist()) for one in cells)
+            yield from zip(*first.values(), *texts, strict=True)
+            return
         if self.values.ndim == 2:  # rows, labels
             yield [*first, *labels]
             columns = (map("{:.7g}".format, column) for column in self.values.T.tolist())
             yield from zip(*first.values(), *columns, strict=True)
             return
-        yield [*first, "step", "prediction", *labels]
+        has_classes = self.kind != "regression"
+        yield [*first, "step", *(["prediction"] if has_classes else []), *labels]
         for place, steps in zip(places, self.values.reshape(len(self.values), -1, len(labels)), strict=True):
             chosen = decide_classes(steps, self.thresholds).tolist()
             for step, values in enumerate(steps.tolist()):
-                yield [*place, step, labels[chosen[step]], *(f"{value:.7g}" for value in values)]
+                predicted = [labels[chosen[step]]] if has_classes else []
+                yield [*place, step, *predicted, *(f"{value:.7g}" for value in values)]
 
 
 @word_for_python()
@@ -151,18 +238,27 @@ def predict_in_batches(
     model: str | Path, rows: "RowsLike", thresholds: "ThresholdsLike | None" = None
 ) -> Iterator[Predictions]:
     """Yield the result of `predict` in pieces, so that a long table or recording needs bounded memory."""
-    folder, version = _find_device_version(model) or (_find_model_folder(model), None)
-    try:
-        with quiet():  # LiteRT prints a greeting
-            predictor = Predictor(folder, in_batches=True)
-    except ProgramInvalid as error:
-        raise UsageError(str(error)) from error
+    predictor, folder, version = open_predictor(model)
     rare = None
     if thresholds is not None and (manifest := folder / keys.MANIFEST_FILE).is_file():
         rare = find_rare_class(parse_record(manifest.read_bytes(), keys.MANIFEST_FILE, Manifest))
     answer = replace_answers_thresholds(predictor.answer_examples, predictor.interface, thresholds, rare)
     batches = answer_in_batches(predictor.encoder, rows, answer)
     return (replace(batch, version=version) for batch in batches)
+
+
+def open_predictor(model: str | Path) -> tuple[Predictor, Path, int | None]:
+    """Load the model in a user's or a device's folder. Also return the folder of its files, and a device's version.
+
+    Raises:
+        UsageError: there is no model, or it is damaged.
+    """
+    folder, version = _find_device_version(model) or (_find_model_folder(model), None)
+    try:
+        with quiet():  # LiteRT prints a greeting
+            return Predictor(folder, in_batches=True), folder, version
+    except ProgramInvalid as error:
+        raise UsageError(str(error)) from error
 
 
 def replace_answers_thresholds(
@@ -273,7 +369,11 @@ def answer_in_batches(
                 ends=times.get("end"),
                 at=times.get("at"),
                 thresholds=answers.interface.thresholds,
+                kind=interface.kind,
+                outputs=interface.heads or (),
             )
+            if parts.index is not None and not batch.spans:
+                held = replace(held, row_index=parts.index[held.lines])
             done += len(batch)
     if held is not None:
         yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
@@ -288,8 +388,10 @@ def join_predictions(pieces: Iterable[Predictions]) -> Predictions:
         name: tuple(item for batch in batches for item in getattr(batch, name) or ()) or None
         for name in ("classes", "files", "objects", "starts", "ends", "at")
     }
+    index = batches[0].row_index
     return replace(
         batches[0],
+        row_index=None if index is None else index.append([batch.row_index for batch in batches[1:]]),
         values=np.concatenate([batch.values for batch in batches]),
         lines=np.concatenate([batch.lines for batch in batches]),
         notes=tuple(dict.fromkeys(note for batch in batches for note in batch.notes)),

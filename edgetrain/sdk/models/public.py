@@ -222,20 +222,35 @@ class Models:
         )
 
     def import_pretrained(
-        self, model: Literal["ssd-mobilenet-v2", "detr-resnet-50"] = "ssd-mobilenet-v2"
+        self,
+        model: Literal["ssd-mobilenet-v2", "detr-resnet-50"] | str | Path = "ssd-mobilenet-v2",
+        *,
+        task: str | None = None,
     ) -> "PretrainedDocument":
-        """Register a pretrained detector as a version of task `objects`, unless it is registered. `promote` makes it live.
+        """Register a saved simulation, or a pretrained detector, as a version, unless it is registered. `promote` makes it live.
 
         Args:
-            model: `ssd-mobilenet-v2` becomes version 1. `detr-resnet-50` is downloaded from the Hugging Face hub.
+            model: The folder of `Result.save` or `simulate(save=...)`, which is checked first. Or a detector for the task `objects`:
+                `ssd-mobilenet-v2` becomes version 1, and `detr-resnet-50` is downloaded from the Hugging Face hub.
+            task: For a folder: the task that gets the version. Default: the simulation's.
         """
         from edgetrain.sdk.models import pretrained
 
+        if model not in ("ssd-mobilenet-v2", "detr-resnet-50"):
+            from edgetrain.sdk.models.importing import import_simulation
+
+            if not isinstance(model, str | Path) or not from_home(model).is_dir():
+                raise UsageError(
+                    f"model is {model!r}: expected ssd-mobilenet-v2 or detr-resnet-50, or a saved simulation's folder"
+                )
+            return import_simulation(self._session, from_home(model), task)
+        if task is not None:
+            raise UsageError(
+                f"--task is for a saved simulation, and {model} is a version of task objects: leave it out"
+            )
         if model == "ssd-mobilenet-v2":
             return pretrained.import_pretrained(self._session.federation)
-        if model == "detr-resnet-50":
-            return pretrained.import_detr(self._session.federation, self._detr_files)
-        raise UsageError(f"model is {model!r}: expected ssd-mobilenet-v2 or detr-resnet-50")
+        return pretrained.import_detr(self._session.federation, self._detr_files)
 
     def promote(
         self,

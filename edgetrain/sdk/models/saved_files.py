@@ -90,6 +90,12 @@ def find_version_folder(folder: Path) -> Path:
     return found[0].parent
 
 
+def read_task_of(folder: Path) -> str | None:
+    """Return the task whose model is in a folder, or None if it has no model."""
+    found = _parse(folder / keys.SPEC_FILE, TaskSpec) or _parse(folder / keys.MANIFEST_FILE, Manifest)
+    return None if found is None else found.task
+
+
 def find_own_files(folder: Path) -> dict[str, str]:
     """Return the checksums of a folder's files that Edgetrain has written, and that are unchanged since."""
     recorded = read_record_of(folder)
@@ -128,7 +134,7 @@ def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
     """Decide what an update removes, or refuse it. This runs while the folder is locked, so another saver cannot come between."""
     staged = read_record_of(update.staged) or {}
     own = find_own_files(folder)
-    if read_record_of(folder) is None and _has_earlier_model(folder):
+    if read_record_of(folder) is None and read_task_of(folder) is not None:
         # Earlier releases kept no checksum of these, and replaced them with each download.
         own |= _hash_present(folder, (name for name in (keys.KERAS_FILE, keys.ONNX_FILE) if name in staged))
     others = (name for name in (*staged, *PARTS) if name not in own and name not in update.obsolete)
@@ -159,7 +165,7 @@ def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:
 
 def _guess_earlier_record(folder: Path) -> dict[str, str]:
     """Return the files of a model that an earlier release has written, by its manifest, or else by their names."""
-    if not _has_earlier_model(folder):
+    if read_task_of(folder) is None:
         return {}
     names = [*PARTS, EXPORTED_FILE, *(f"{EXPORT_FOLDER}/{name}" for name in _list_earlier_export(folder))]
     if (folder / keys.ONNX_SPEC_FILE).is_file():
@@ -167,10 +173,6 @@ def _guess_earlier_record(folder: Path) -> dict[str, str]:
     manifest = _parse(folder / keys.MANIFEST_FILE, Manifest)
     entries = () if manifest is None else manifest.files
     return _hash_present(folder, names) | {one.name: one.sha256 for one in entries if Path(one.name).name == one.name}
-
-
-def _has_earlier_model(folder: Path) -> bool:
-    return bool(_parse(folder / keys.SPEC_FILE, TaskSpec) or _parse(folder / keys.MANIFEST_FILE, Manifest))
 
 
 def _list_earlier_export(folder: Path) -> list[str]:

@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Final, Literal, get_args
 from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.common.random_state import random_state_kept
-from edgetrain.contracts import FileEntry, Manifest
+from edgetrain.contracts import FileEntry, Manifest, TaskSpec
 from edgetrain.contracts.learners import describe_missing_network
 from edgetrain.contracts.trainers import without_keras, without_onnx
-from edgetrain.errors import TaskInvalid, UsageError
+from edgetrain.errors import DataInvalid, TaskInvalid, UsageError
 from edgetrain.sdk.models.documents import Int8Document
 from edgetrain.sdk.models.saved_files import update_model_folder
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.sdk.models.stated_thresholds import state_thresholds
+from edgetrain.storage.base import parse_record
 from edgetrain.tasks.base import Task
 
 if TYPE_CHECKING:
-    from edgetrain.contracts import TaskSpec
     from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.int8_images import Images
 
@@ -128,6 +128,12 @@ def _describe_for_other_programs(model: StagedModel, folder: Path) -> None:
     """Write what a program needs to know to run the model without Edgetrain."""
     from edgetrain.sdk.models.usage.writing import write_usage
 
+    if (body := model.read(keys.SPEC_FILE)) is not None:
+        try:
+            parse_record(body, keys.SPEC_FILE, TaskSpec)
+        except DataInvalid as error:  # such as that of a later release, whose files can still be downloaded
+            model.note(f"The folder gets no description of the model: {error}")
+            return
     state_thresholds(model.folder)
     write_usage(model, folder)
 

@@ -95,18 +95,23 @@ def personalize(
     return replace(shared, stage=stage, trainer=trainer, client=client, clients={})
 
 
-def stage_named_files(folder: Path, spec: TaskSpec, delivery: Delivery) -> None:
+def stage_named_files(folder: Path, spec: TaskSpec, delivery: Delivery, note: Callable[[str], None]) -> None:
     """Write the files that a trainer names into a staged folder, where `edgetrain evaluate` finds them.
 
-    Raises:
-        TaskChanged: one has changed since the training.
+    One that has changed since the training is left out with a `note`, because the trained weights matter more.
     """
     for name, file in contents_of(spec.trainer).items():
         path = folder / BUCKET / keys.trainer_file(spec.task, file.sha256)
         path.parent.mkdir(parents=True, exist_ok=True)
-        changed = TaskChanged(f"{name} has changed since task {spec.task} was trained: restore it, and save again")
-        with path.open("wb") as copy:
-            copy.writelines(verified(delivery.pieces(file.sha256), file.size, file.sha256, changed))
+        changed = TaskChanged(f"{name} has changed since task {spec.task} was trained")
+        try:
+            with path.open("wb") as copy:
+                copy.writelines(verified(delivery.pieces(file.sha256), file.size, file.sha256, changed))
+        except TaskChanged as error:
+            path.unlink()
+            note(
+                f"The folder lacks {name}, so `edgetrain evaluate` cannot use it: {error}. Restore the file, and save again."
+            )
 
 
 def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> ModelSource:

@@ -2,16 +2,19 @@
 
 from collections.abc import Callable, Iterator
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
 from edgetrain.common.reporter import note_verdict
+from edgetrain.common.text.paths import from_home
 from edgetrain.errors import UsageError
 from edgetrain.sdk.wording.boundary import word_for_python
 
 if TYPE_CHECKING:
     from edgetrain.errors import EdgetrainError
     from edgetrain.sdk.documents import TrainingDocument
+    from edgetrain.sdk.models.saving import FormatName
     from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
     from edgetrain.sdk.runs.following import RunProgress
     from edgetrain.sdk.runs.results import Result
@@ -170,8 +173,35 @@ class Training:
 
         return read_training(self._trainings, self.training_id)
 
+    def save(
+        self,
+        folder: str | Path,
+        format: "FormatName | None" = None,  # noqa: A002 (as in `Result.save`)
+        *,
+        columns: bool | None = None,
+        pictures: str | Path | None = None,
+    ) -> Path:
+        """Write the training's version into a folder, as `Result.save` does, and return the folder.
+
+        Raises:
+            UsageError: The training has published no version; or as `Result.save`.
+        """
+        from edgetrain.sdk.models.registry import find_model
+        from edgetrain.sdk.models.saving import Format, save_model
+        from edgetrain.sdk.models.sources import open_version
+
+        wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
+        training = self.read()
+        if training.version is None:
+            raise UsageError(f"training {self.training_id} is {training.status}, and has published no model to save")
+        manifest = find_model(self._session.federation, training.task, training.version)
+        save_model(open_version(self._session, manifest, training.task), from_home(folder), wanted)
+        return from_home(folder)
+
     def wait(self) -> "TrainingDocument":
         """Show the job's log until the training has ended. Return its `status`, `version`, `metrics`, `history` and `verdict`.
+
+        The result also has the method `save`.
 
         Raises:
             EdgetrainError: The training failed. The class is that of its error.
@@ -187,4 +217,4 @@ class Training:
                     count(epoch, epochs)
         document = ended(self._trainings, self._started)
         note_verdict(reporter, document.verdict, is_promoted=document.status == "PROMOTED")
-        return document
+        return document.with_saver(self.save)

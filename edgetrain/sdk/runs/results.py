@@ -224,7 +224,10 @@ class Result:
         from edgetrain.sdk.models.saving import Format, save_model
 
         wanted = Format(format or "files", columns, None if pictures is None else from_home(pictures))
-        save_model(open_result(self), from_home(folder), wanted)
+        source = open_result(self)
+        save_model(source, from_home(folder), wanted)
+        if self._client is None and not source.clients and self.run.rounds[-1].personal_metrics:
+            source.note("The folder has only the shared model: `for_client(NAME).save(FOLDER)` saves a client's own.")
         return from_home(folder)
 
     def export(self, folder: str | Path) -> None:

@@ -36,7 +36,7 @@ from edgetrain.tasks.base import Task
 
 #: The large files that the folders of personal models do not repeat.
 ONLY_SHARED: Final = (keys.PROGRAM_FILE, keys.ARCHITECTURE_FILE)
-#: While this file is in a folder with a run's records, its simulation has not ended. Earlier releases have listed their saved entries in it.
+#: While this file is in a folder with a run's records, its simulation has not ended. Earlier releases list their results in it.
 UNFINISHED_FILE: Final = "unfinished.txt"
 UNFINISHED_TEXT: Final = (
     "This simulation has not ended. The next one in this folder deletes data/, runs/ and models/, and replaces:\n"
@@ -180,7 +180,7 @@ def open_simulation(
     def stage_with_named_files(folder: Path) -> None:
         stage(folder)
         if trainer is not None:
-            stage_named_files(folder, spec, trainer.delivery)
+            stage_named_files(folder, spec, trainer.delivery, note)
 
     def read_own_weights(client: str, model: StagedModel) -> Weights:
         return own.weights(client, spec, model.weights)

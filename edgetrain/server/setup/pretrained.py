@@ -110,7 +110,7 @@ def _publish(
     manifest = Manifest(
         task=task,
         version=version,
-        files=tuple(_store(models, task, version, name, body, detector.source) for name, body in bodies),
+        files=tuple(store_version_file(models, task, version, name, body, detector.source) for name, body in bodies),
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         metrics={},
         lineage=dict(detector.lineage),
@@ -119,7 +119,8 @@ def _publish(
     return Registered(write_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), manifest), is_new=True)
 
 
-def _store(models: ObjectStore, task: str, version: int, name: str, body: bytes, source: str) -> FileEntry:
+def store_version_file(models: ObjectStore, task: str, version: int, name: str, body: bytes, source: str) -> FileEntry:
+    """Store a file from `source` in a version, and return its entry. Raises `DataInvalid` if another content is there."""
     key = keys.model_file(task, version, name)
     if not models.put_once(key, body).created and models.get(key) != body:
         raise DataInvalid(f"{key} has unexpected content: it differs from the file in {source}")

@@ -7,6 +7,7 @@ import skimage.data
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain import keys
+from edgetrain.common.reporter import Notes
 from edgetrain.contracts import Manifest, RunPromotion, ServedPointer, TaskSpec
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.boxes.images import ImageSource
@@ -18,9 +19,10 @@ from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.runtime.detector import Detector
 from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.sdk.data.importing import import_task
-from edgetrain.sdk.models.int8_download import download_int8
+from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.models.sources import download_model
+from edgetrain.sdk.session import Session
 from edgetrain.storage.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.player import Player
@@ -68,7 +70,9 @@ def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
     for name, array in answer(tmp_path, x).items():
         np.testing.assert_allclose(array, wanted[name], rtol=1e-3, atol=1e-3, err_msg=name)
     assert len(Detector(tmp_path).detect(rgb, min_score=0.0)) > 0
-    done = download_int8(player.federation, manifest, tmp_path, images=None, client=None, note=print).int8
+    session = Session(lambda: None, Notes(print))
+    session.federation = player.federation
+    done = Models(session).download("detection", tmp_path, version=manifest.version, format="int8").int8
     assert done is not None
     assert done.calibration_pictures + done.test_pictures == SCENES
     boxes = load_tested(tmp_path, None).model.run(x, "boxes")

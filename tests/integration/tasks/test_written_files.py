@@ -143,7 +143,7 @@ def test_the_model_of_every_generated_and_built_in_task_loads_without_edgetrain(
 
 
 def test_a_trained_sound_model_loads_without_edgetrain_and_trains_on(tmp_path, monkeypatch):
-    from edgetrain.tasks.export.keras_files import save_keras
+    from tests.helpers.keras_exports import save_keras
 
     monkeypatch.chdir(tmp_path)
     quickly = {"rounds": 1, "cores": 1, "baselines": False}

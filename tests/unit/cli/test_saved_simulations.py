@@ -156,12 +156,11 @@ def test_a_kill_during_the_baselines_keeps_the_model_and_the_command_works_again
         patch.setattr(rows.Rows, "measure_federated", copy_and_interrupt)
         simulate(save="trial", baselines=None)
     with pytest.raises(UsageError, match="trial is not empty"):
-        simulate(save="trial")
+        simulate(folder="trial")
     with pytest.raises(UsageError, match="nowhere"):
         edgetrain.simulate("soil.py", data="nowhere", save="killed")
     assert len(edgetrain.predict("killed", "soil.csv").lines) == 600
-    with Path("killed", kept_files.UNFINISHED_FILE).open("a") as marker:
-        marker.write("clients\n")
+    Path("killed", kept_files.UNFINISHED_FILE).write_text(f"{kept_files.UNFINISHED_TEXT}clients\n")  # as before 0.8
     write_files(Path("killed"), {"clients/gone/task.json": b"{}"})
     simulate(save="killed")
     assert {path.name for path in Path("killed").iterdir()} == {path.name for path in Path("trial").iterdir()}
@@ -186,7 +185,7 @@ def test_a_folder_is_refused_before_the_work():
     with kept_files.claim_folder(Path("trial")), pytest.raises(UsageError, match="another simulation is using trial"):
         simulate(save="trial")
     for options, message in (
-        ({"save": "."}, "is not empty"),
+        ({"folder": "."}, "is not empty"),
         ({"save": "soil.csv/trial"}, "cannot be written"),
         ({"save": "a", "folder": "b"}, "expected one of them"),
     ):

@@ -2,6 +2,7 @@
 
 import hashlib
 import io
+import json
 import os
 import shlex
 import shutil
@@ -25,6 +26,7 @@ from edgetrain.common.whole_folders import JOURNAL, UPDATE, list_files, recover_
 from edgetrain.common.x25519 import public_text
 from edgetrain.contracts import TrainedModel
 from edgetrain.errors import UsageError
+from edgetrain.sdk.models.saved_files import RECORD_FILE
 from edgetrain.sdk.simulation.kept_files import UNFINISHED_FILE
 from edgetrain.sdk.sites.homes import Server
 from tests.helpers.cli.parsing import ROOT_COMMAND
@@ -68,11 +70,12 @@ class Writer:
 
     `call` is a command line, in which {inputs} and {shared} are folders; or it is a call of the Python API.
     `earlier` says whether the command replaces what is at `target`, edits what `prepare` has put there, or refuses it.
+    A `saved` model replaces only the files that its folder's record lists.
     """
 
     call: str | Callable[[Stage], object]
     target: str
-    earlier: Literal["replaced", "edited", "refused"] = "replaced"
+    earlier: Literal["replaced", "saved", "edited", "refused"] = "replaced"
     prepare: Callable[[Stage], None] = lambda _stage: None
     takes_pipe: bool = True
 
@@ -202,12 +205,12 @@ WRITERS = {
         takes_pipe=False,
     ),
     "simulate --save": Writer(
-        f"simulate --task {{shared}}/soil.py --csv {{shared}}/soil.csv {TREES} --save trial", "trial", "refused"
+        f"simulate --task {{shared}}/soil.py --csv {{shared}}/soil.csv {TREES} --save trial", "trial", "saved"
     ),
     "simulate --out": Writer(
         f"simulate --task {{shared}}/soil.py --csv {{shared}}/soil.csv {TREES} --out trial", "trial", "refused"
     ),
-    "models download --out": Writer("models download digits --out model", "model", prepare=publish_version),
+    "models download --out": Writer("models download digits --out model", "model", "saved", prepare=publish_version),
     "compare --out": Writer("compare --task digits --out compared", "compared", prepare=answer_comparison),
     "train --out": Writer("train --local --task digits --model mlp --out job", "job", prepare=replace_job),
     "app folder": Writer("app mine", "mine", "edited", copy_earlier_application),
@@ -222,13 +225,15 @@ WRITERS = {
     "site model --out": Writer("site model run --out own.safetensors", "own.safetensors", prepare=write_policy),
     "Result.save_history": Writer(lambda stage: stage.get_fixture("result").save_history("rounds.csv"), "rounds.csv"),
     "Result.plot": Writer(lambda stage: stage.get_fixture("result").plot("rounds.png"), "rounds.png"),
-    "Result.export": Writer(lambda stage: stage.get_fixture("result").export("exported"), "exported"),
+    "Result.export": Writer(lambda stage: stage.get_fixture("result").export("exported"), "exported", "saved"),
+    "Result.save": Writer(lambda stage: stage.get_fixture("result").save("saved"), "saved", "saved"),
 }
 DEMOS = ("federation", "see", "edge", "sites", "central")
 #: Options with a path that a command writes to, and the reason why they have no row.
 WITHOUT_ROW = {
     "demo --out": "it needs a cloud; tests/walkthroughs/ runs it",
     **{f"demo {name} --out": "as `demo`" for name in DEMOS},
+    "models import-pretrained folder": "it is only read, unlike the folder of `app`",
     **{f"demo-{name} --out": "an earlier name" for name in DEMOS[1:]},
     "device run --keep": "written through `Disk`, whose failures the tests of devices inject",
 }
@@ -248,7 +253,7 @@ NOT_WRITTEN = {
         "--public-test",
     ),
     *("--input", "--sample", "--pictures", "--boxes", "--dist", "--model", "--train", "--code", "--policy"),
-    *("inputs", "image", "file", "invitation", "--data-dir", "--folder"),
+    *("inputs", "image", "file", "invitation", "--data-dir", "--folder", "--task"),
 }
 
 
@@ -283,10 +288,13 @@ class Trial:
 
     def leave_earlier_result(self) -> None:
         """Put something at the target that the command will change, if it accepts that."""
-        if self.writer.earlier == "replaced":
+        if self.writer.earlier in ("replaced", "saved"):
             self.succeed()
             for file in self.list_outputs():
-                file.write_bytes(b'["count.txt"] ' if file.name == "exported.json" else OLD)
+                file.write_bytes(OLD)
+        if self.writer.earlier == "saved":
+            names = (name for name in list_files(self.target) if name != RECORD_FILE)
+            (self.target / RECORD_FILE).write_text(json.dumps(dict.fromkeys(names, hashlib.sha256(OLD).hexdigest())))
 
 
 @pytest.fixture

@@ -25,7 +25,8 @@ ALLOWED = {
     "the path is one that they have staged": {
         "cli/demos/loop/night_scenes.py": 1,
         "sdk/models/exports.py": 1,
-        "sdk/simulation/kept_files.py": 4,
+        "sdk/models/sources.py": 2,
+        "sdk/simulation/kept_files.py": 1,
         "sdk/sites/new_policy.py": 1,
         "tasks/export/half_exports.py": 2,
         "tasks/export/onnx_files.py": 2,
@@ -45,6 +46,7 @@ ALLOWED = {
         "sdk/models/at_endpoint.py": 1,
         "sdk/runs/history_plot.py": 1,
     },
+    "it calls the exporter": {"sdk/documents.py": 1, "sdk/simulation/simulate.py": 2},
     "it renames a device": {
         "cli/commands/devices.py": 1,
         "sdk/fleet/public.py": 1,

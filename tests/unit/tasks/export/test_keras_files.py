@@ -11,9 +11,9 @@ from edgetrain.models.runtime.training_program import TrainingProgram
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.export import onnx_files
-from edgetrain.tasks.export.keras_files import compare_outputs, keras_model, save_keras
-from edgetrain.tasks.export.onnx_files import save_onnx
+from edgetrain.tasks.export.keras_files import compare_outputs, keras_model
 from tests.helpers.fakes.programs import SPEC
+from tests.helpers.keras_exports import save_keras, save_onnx
 
 pytestmark = pytest.mark.tensorflow
 
@@ -42,7 +42,7 @@ def test_without_a_converter_the_message_names_the_command_for_it(tmp_path, monk
     with pytest.raises(
         ExtraMissing, match=r"exporting to ONNX needs no_such_converter, which is not installed: .*install"
     ):
-        save_onnx(Digits(), load_or_build(Digits()).spec, {}, None, tmp_path / "model.onnx")
+        onnx_files.write_onnx_file(tmp_path / "model.onnx", None, load_or_build(Digits()).spec, None)
 
 
 def test_a_model_that_has_changed_since_is_refused(tmp_path):

@@ -123,7 +123,7 @@ export function originOf({ lineage }: Version): {
   readonly words: string;
 } {
   const { run_id: run, training_id: training, base_version: base, round, source, trained_on: data } = lineage;
-  const { weights_of: weightsOf } = lineage;
+  const { weights_of: weightsOf, simulation } = lineage;
   const copied = typeof weightsOf === "number" ? `the weights of version ${weightsOf}, with other thresholds` : null;
   const from = typeof base === "number" ? `, from version ${base}` : "";
   if (typeof run === "string") {
@@ -132,6 +132,9 @@ export function originOf({ lineage }: Version): {
   }
   if (typeof training === "string") {
     return { name: training, link: linkTo("trainings", training), words: copied ?? `central training${from}` };
+  }
+  if (typeof simulation === "string") {
+    return { name: simulation, link: null, words: copied ?? "imported simulation" };
   }
   if (typeof source === "string" && typeof data === "string") {
     const name = PRETRAINED.find(([beginning]) => source.startsWith(beginning))?.[1] ?? source;

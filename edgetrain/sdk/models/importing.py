@@ -1,0 +1,143 @@
+"""Make a saved simulation a version in a deployment."""
+
+import hashlib
+import tempfile
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+from edgetrain import keys
+from edgetrain.common.quiet import quiet
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.contracts.versions import SIMULATED_PRIVACY, SIMULATION
+from edgetrain.errors import DataInvalid, SelfTestFailed, UsageError
+from edgetrain.federated.privacy.budgets import refuse_without_privacy
+from edgetrain.federated.privacy.example_origins import EXAMPLE_USES
+from edgetrain.federated.privacy.origins import PRIVACY
+from edgetrain.ids import is_id
+from edgetrain.models.evaluation.verdicts import is_private, verdict_on
+from edgetrain.models.inference.self_test import load_tested
+from edgetrain.sdk.models.documents import PretrainedDocument
+from edgetrain.sdk.models.saved_files import BUCKET
+from edgetrain.sdk.models.sources import open_saved_folder
+from edgetrain.sdk.models.staged_models import StagedModel
+from edgetrain.sdk.session import Session
+from edgetrain.server.setup.pretrained import store_version_file
+from edgetrain.server.state.deleted_versions import read_deletion_time
+from edgetrain.server.state.trainer_files import delivery_from, store_files
+from edgetrain.storage.base import find_record, write_record
+from edgetrain.storage.folder import FolderStore
+
+#: The entries of a lineage that name a run of the deployment.
+RUN_ENTRIES: Final = ("run_id", "execution_arn")
+#: The entries that state a privacy guarantee. The deployment has no record of the noise behind them.
+EPSILONS: Final = ("epsilon", "cohort_epsilon", "delta", "example_epsilon", "example_delta")
+
+
+def import_simulation(session: Session, folder: Path, name: str | None) -> PretrainedDocument:
+    """Check a saved simulation, and publish it as the next version of its task, or of the task `name`. A repeated call adds none.
+
+    Raises:
+        UsageError: the folder is not a simulation's, or has changed since it was saved.
+        SelfTestFailed: its model does not give the answers that it gave then.
+        InvalidRunInput: the task's data have a privacy budget.
+    """
+    with tempfile.TemporaryDirectory(prefix="edgetrain-") as temporary:
+        model = StagedModel(Path(temporary), None, session.reporter.note)
+        open_saved_folder(session, folder, None).stage(model.folder)
+        saved = _check_simulation(model, folder)
+        task = _choose_task(saved.task if name is None else name)
+        spec = model.spec.model_copy(update={"task": task})
+        federation = session.federation
+        refuse_without_privacy(
+            federation.state_table.privacy_budget(task), "a private run in the deployment, which is charged to it"
+        )
+        store_files(federation.models, spec, delivery_from(FolderStore(model.folder / BUCKET), saved.task))
+        names = (*(entry.name for entry in saved.files), keys.ARCHITECTURE_FILE)
+        files = {one: body for one in names if (body := model.read(one)) is not None}
+    lineage = _describe_origin(saved)
+    if task != saved.task:
+        files[keys.SPEC_FILE] = (spec.model_dump_json(indent=2) + "\n").encode()
+        lineage.pop("program_id", None)  # it is a checksum that includes the name
+    source = f"simulation {lineage[SIMULATION]}"
+    version = _claim_version(session, task, source, files)
+    key = keys.model_file(task, version, keys.MANIFEST_FILE)
+    manifest = earlier = find_record(federation.models, key, Manifest)
+    if manifest is None:
+        entries = (store_version_file(federation.models, task, version, *file, source) for file in files.items())
+        now = datetime.now(UTC).isoformat(timespec="milliseconds")
+        changes = {"task": task, "version": version, "created_at": now, "files": tuple(entries), "lineage": lineage}
+        manifest = write_record(federation.models, key, saved.model_copy(update=changes))
+    return PretrainedDocument(
+        task=task,
+        version=version,
+        imported=earlier is None,
+        manifest_key=key,
+        source=source,
+        licence="NOASSERTION",
+        files=manifest.files,
+        verdict=verdict_on(manifest),
+    )
+
+
+def _check_simulation(model: StagedModel, folder: Path) -> Manifest:
+    """Return the manifest of a staged simulation, whose weights have to fit its task, and whose model has to pass its self-test."""
+    manifest = model.manifest
+    if manifest is None:
+        raise UsageError(
+            f"{folder} has no {keys.MANIFEST_FILE}, so nothing says how good its model is: expected a simulation's shared model"
+        )
+    lineage = manifest.lineage
+    # A simulation has no execution, and puts its own id in that place.
+    if "run_id" not in lineage or lineage.get("execution_arn") != lineage["run_id"]:
+        raise UsageError(
+            f"{folder} has a version of a deployment, whose rules of access a copy would lose: expected the folder of a simulation"
+        )
+    if "format" in lineage:
+        raise UsageError(f"{folder} has the format {lineage['format']}: expected the folder that it was made from")
+    _check_weights(model.spec, model.weights, folder)
+    if model.frozen is not None:
+        try:
+            with quiet():  # LiteRT prints a greeting
+                load_tested(model.folder, None)
+        except SelfTestFailed as error:
+            raise SelfTestFailed(f"{folder} is not imported, because {error}") from error
+    return manifest
+
+
+def _check_weights(spec: TaskSpec, weights: Mapping[str, Any], folder: Path) -> None:
+    for tensor in spec.weights:
+        if tensor.name not in weights:
+            raise DataInvalid(f"{folder / keys.WEIGHTS_FILE} lacks {tensor.name}: save the model again")
+        if not spec.is_standalone and weights[tensor.name].shape != tensor.shape:  # trees grow
+            raise DataInvalid(f"{tensor.name} in {folder / keys.WEIGHTS_FILE} has another shape: save the model again")
+
+
+def _choose_task(name: str) -> str:
+    if not is_id(name) or name == PRETRAINED_TASK:
+        raise UsageError(
+            f"a simulation cannot become a version of task {name!r}: choose a name with --task, such as --task my_model"
+        )
+    return name
+
+
+def _describe_origin(saved: Manifest) -> dict[str, Any]:
+    """Return the lineage of an imported simulation: it names no run of the deployment, and claims no privacy that was not charged here."""
+    dropped = {*RUN_ENTRIES, *EPSILONS, PRIVACY, EXAMPLE_USES}
+    lineage = {name: value for name, value in saved.lineage.items() if name not in dropped}
+    lineage["architecture"] = "simulated"
+    lineage[SIMULATION] = saved.lineage["run_id"]
+    if is_private(saved):
+        lineage[SIMULATED_PRIVACY] = {name: saved.lineage[name] for name in EPSILONS if name in saved.lineage}
+    return lineage
+
+
+def _claim_version(session: Session, task: str, source: str, files: Mapping[str, bytes]) -> int:
+    """Return the version for these files. It is the same for each attempt, unless that version was deleted."""
+    federation = session.federation
+    digest = hashlib.sha256(b"".join(files[name] for name in sorted(files))).hexdigest()
+    claims = (federation.state_table.claim_version(task, f"{source}#{digest}#{attempt}") for attempt in count())
+    return next(version for version in claims if read_deletion_time(federation.models.get, task, version) is None)
