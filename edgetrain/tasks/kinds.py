@@ -75,11 +75,6 @@ def loss_named(loss: Any) -> str | None:
     return names.get(_plain(loss))
 
 
-def name_loss(name: str) -> str:
-    """Return the words for a loss that has this name in `task.json`."""
-    return "a custom or combined loss" if name == OWN else f"the loss {name}"
-
-
 def metric_named(metric: Any) -> str | None:
     """Return the name under which a metric is shown, or None if it is unknown: `MeanAbsoluteError` becomes `mean_absolute_error`."""
     names = {_plain(name): name for name in (*METRICS, *SHORT_METRICS)}

@@ -7,11 +7,12 @@ import { Failure } from "../src/failures";
 import { PREDICTION_BYTES } from "../src/limits";
 import { answerFile } from "../src/predict/answer_file";
 import type { Input } from "../src/predict/asking";
-import { PredictionsReply, ServedTask } from "../src/predict/responses";
+import { Head, PredictionsReply, ServedTask } from "../src/predict/responses";
 import { askService } from "../src/predict/service";
 import { answerOf, answerOfLogits, chosen, findConfidence, type Task } from "../src/prediction/answers";
 import { examplesOfJson, examplesOfNpy, isNpy, sizeOf } from "../src/prediction/arrays";
 import { decideClass, type Thresholds, thresholdsIn } from "../src/prediction/decisions";
+import { splitHeads } from "../src/prediction/heads";
 import {
   chooseSummaries,
   describeOutliers,
@@ -27,6 +28,20 @@ import { cases, expectNear } from "./golden";
 
 const REFUSED = expect.objectContaining({ kind: "input-invalid" });
 const refusal = (facts: object) => expect.objectContaining({ kind: "input-invalid", facts });
+
+test("a model with several heads answers by head", () => {
+  const heads = [
+    { name: "urgent", kind: "classification", shape: [1], labels: ["no", "yes"] },
+    { name: "team", kind: "classification", shape: [2], labels: ["a", "b"], are_probabilities: true },
+    { name: "hours", kind: "regression", shape: [1], labels: ["hours"] },
+  ].map((head) => Head(head, "head"));
+  const task: Task = { kind: "regression", labels: ["u", "a", "b", "h"], steps: [], takes: "arrays", heads };
+  const answer = answerOfLogits(task, Float32Array.of(Math.log(3), 0.875, 0.125, -2));
+  expect(splitHeads(task, answer).map((head) => chosen(head.task, head.answer))).toEqual([["yes"], ["a"], []]);
+  const [titles, cells] = answerFile(task, null, [answer]).trim().split(/\r?\n/);
+  expect(titles).toContain("team: predicted,team: probability a,team: probability b,hours: predicted hours");
+  expect(cells).toBe("0,yes,0.25,0.75,a,0.875,0.125,-2");
+});
 
 interface Rows {
   readonly typed?: string;

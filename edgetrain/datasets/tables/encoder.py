@@ -3,7 +3,7 @@
 import shlex
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
@@ -69,7 +69,8 @@ class TableEncoder:
         label_column = tables.options.label_column or None
         if label_column is None and task.kind == "classification":
             label_column = task.label_column
-        self.form = Form.create(task.name, task.kind, task.labels, label_column, columns_of(task))
+        form = Form.create(task.name, task.kind, task.labels, label_column, columns_of(task))
+        self.form = replace(form, heads=task.output_heads)
         self.reading = self.form.adapt_reading(tables.options.reading)
 
     @cached_property

@@ -101,7 +101,8 @@ class Encoder(InputEncoder):
                     yield held
                 with as_input_invalid(), worded(words):
                     held = EncodedInputs(columns.encode(table, alone=True), table=table)
-                    note_unused(table, [*map(table.find, (*columns.names, *columns.ignored, *self.form.learned))])
+                    learned = (*self.form.learned, *(head.name for head in self.form.heads))
+                    note_unused(table, [*map(table.find, (*columns.names, *columns.ignored, *learned))])
             notes.add(table)
         if held is None:
             raise InputInvalid(f"{where} has no rows: expected at least one")

@@ -11,8 +11,10 @@ from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT, TABLE_COLUMNS, Kind, TaskSpec
+from edgetrain.contracts.heads import Head
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
+from edgetrain.inputs.tables.head_labels import extract_head_labels
 from edgetrain.inputs.tables.labels import label_remedy, with_classes, with_numbers
 from edgetrain.inputs.tables.reading import Reading
 from edgetrain.inputs.tables.table import Table
@@ -28,6 +30,7 @@ class Form:
     labels: tuple[str, ...]
     learned: tuple[str, ...]
     columns: Columns | None
+    heads: tuple[Head, ...] = ()
 
     @classmethod
     def create(
@@ -57,7 +60,7 @@ class Form:
             )
         columns = Columns.of_json(spec.preprocessing[TABLE_COLUMNS])
         label = spec.preprocessing.get(LABEL_COLUMN) or ("label" if spec.kind == "classification" else None)
-        return cls.create(spec.task, spec.kind, spec.labels, label, columns), columns
+        return replace(cls.create(spec.task, spec.kind, spec.labels, label, columns), heads=spec.heads), columns
 
     def adapt_reading(self, given: Reading) -> Reading:
         """Return how to read a file for this form. Columns that are called by their numbers mean that there is no header."""
@@ -68,7 +71,7 @@ class Form:
         return replace(
             given,
             names=(*given.names, *names),
-            words=(*self.labels, *categories),
+            words=(*self.labels, *(label for head in self.heads for label in head.labels), *categories),
             texts=[column.name for column in columns if isinstance(column, Text)],
             header=False if given.header is None and is_numbered else given.header,
             missing=(*given.missing, *(self.columns.missing if self.columns else ())),
@@ -87,12 +90,13 @@ class Form:
         Raises:
             DataFileInvalid: a column is missing, or a label or a weight is invalid.
         """
-        places = [
-            table.place(name, label_remedy() if len(self.learned) == 1 else "one for each label")
-            for name in self.learned
-        ]
-        is_class = self.kind == "classification"
-        table, y = with_classes(table, places[0], Classes(self.labels)) if is_class else with_numbers(table, places)
+        if self.heads:
+            table, y, places = extract_head_labels(table, self.heads, self.labels)
+        else:
+            remedy = label_remedy() if len(self.learned) == 1 else "one for each label"
+            places = [table.place(name, remedy) for name in self.learned]
+            is_class = self.kind == "classification"
+            table, y = with_classes(table, places[0], Classes(self.labels)) if is_class else with_numbers(table, places)
         place = table.find(SAMPLE_WEIGHT)
         if place is None or (self.columns is not None and SAMPLE_WEIGHT in self.columns.names):
             return table, y, None, places

@@ -11,6 +11,7 @@ import numpy as np
 from PIL import Image
 
 from edgetrain.clients.device.keeping import name_class_folders
+from edgetrain.common.array_types import Array
 from edgetrain.common.bounded_reads import read_file_or_pipe
 from edgetrain.common.text.classes import Classes
 from edgetrain.common.text.names import listed, plain
@@ -25,8 +26,9 @@ from edgetrain.datasets.tables.frames import (
     is_named,
     is_single_row,
 )
-from edgetrain.errors import InputInvalid, PictureInvalid
+from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
 from edgetrain.inputs.arrays.encode import ensure_batch_axis
+from edgetrain.inputs.arrays.head_labels import convert_given_labels
 from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.images.decoding import OwnImage, read_pixels
 from edgetrain.inputs.logs.spec import Windows
@@ -182,6 +184,8 @@ def _convert_array(
     takes_images = predictor is not None and predictor.interface.takes == "pictures"
     if present == "images" or (present is None and takes_images):
         return _sort_into_classes([*x] if x.ndim == 4 else [x], labels, predictor)
+    if predictor is not None and predictor.interface.heads and isinstance(labels, Mapping | list | tuple):
+        labels = _join_head_labels(x, labels, predictor)
     y = convert_labels("the labels", labels)
     if predictor is None:
         batch = x if y.ndim else x[None]
@@ -196,6 +200,19 @@ def _convert_array(
     file = io.BytesIO()
     np.savez(file, x=batch, y=y)
     return ExampleFiles("npz", {f"{name_by_content(file.getvalue())}.npz": file.getvalue()}, len(batch))
+
+
+def _join_head_labels(x: Array, labels: Any, predictor: Predictor) -> Array:
+    """Return the labels of one example or of several in one row each, also if they are given by head."""
+    heads, is_single = predictor.interface.heads or (), x.shape == predictor.interface.shape
+    if is_single and isinstance(labels, Mapping):
+        labels = {name: [label] for name, label in labels.items()}
+    elif is_single and len(labels) == len(heads):
+        labels = [[label] for label in labels]
+    try:
+        return convert_given_labels("the labels", labels, heads, 1 if is_single else len(x), convert_labels)
+    except DataFileInvalid as error:
+        raise InputInvalid(str(error)) from error
 
 
 def _collect_table(rows: Any) -> Table:

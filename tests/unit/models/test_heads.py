@@ -18,6 +18,8 @@ from edgetrain.datasets.tables.frames import convert_labels
 from edgetrain.errors import DataFileInvalid
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.inputs.arrays.head_labels import convert_given_labels, expand_class_numbers
+from edgetrain.inputs.tables.examples import Form
+from edgetrain.inputs.tables.table import table_of_frame
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.inference.answers import Answers, parse_answers
 from edgetrain.models.inference.interfaces import describe_interface
@@ -102,6 +104,18 @@ def test_every_form_of_labels_gives_the_same_rows(y):
 def test_wrong_labels_are_refused_by_their_head(y, message):
     with pytest.raises(DataFileInvalid, match=message):
         convert(y)
+
+
+def test_a_table_has_a_column_for_each_head_or_for_each_label():
+    form = Form("regression", SPEC.labels, SPEC.labels, None, HEADS)
+    by_head = pd.DataFrame({"hours": Y["hours"], "team": NAMES, "urgent": Y["urgent"]})
+    by_head.loc[0, "hours"] = by_head.loc[1, "team"] = None
+    for frame in (by_head, pd.DataFrame(ROWS[2:], columns=SPEC.labels)):
+        _, y, _, places = form.extract_labels(table_of_frame("data", frame))
+        np.testing.assert_array_equal(y, ROWS[2:])
+        assert sorted(places) == [*range(frame.shape[1])]
+    with pytest.raises(DataFileInvalid, match="there is no column team: expected one for each output"):
+        form.extract_labels(table_of_frame("data", by_head.drop(columns="team")))
 
 
 def test_labels_by_head_need_a_model_with_heads():

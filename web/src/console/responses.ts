@@ -217,8 +217,15 @@ export const Assessment = record({
   thresholds: orElse(mapOf(number), {}),
   trades: orElse(listOf(Trade), []),
   miscalibration: optional(Miscalibration),
+  heads: orElse(mapOf(AnswerResults), {}),
 });
 export type Assessment = Read<typeof Assessment>;
+
+export const HeadVerdict = record({
+  is_poor: flag,
+  summary: anyText,
+});
+export type HeadVerdict = Read<typeof HeadVerdict>;
 
 export const Verdict = record({
   is_poor: flag,
@@ -230,6 +237,7 @@ export const Verdict = record({
   assessment: optional(Assessment),
   remarks: orElse(listOf(anyText), []),
   caveats: orElse(listOf(anyText), []),
+  heads: orElse(mapOf(HeadVerdict), {}),
 });
 export type Verdict = Read<typeof Verdict>;
 

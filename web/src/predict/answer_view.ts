@@ -39,7 +39,10 @@ function describeNumber({ values }: Answer, at: number): string {
 
 export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
   if (task.heads) {
-    return splitHeads(task, answer).flatMap((head) => [make("h3", {}, head.name), ...oneAnswer(head.task, head.answer)]);
+    return splitHeads(task, answer).flatMap((head) => [
+      make("h3", {}, head.name),
+      ...oneAnswer(head.task, head.answer),
+    ]);
   }
   const { labels, objects, values } = answer;
   const [first = []] = values;

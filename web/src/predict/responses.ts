@@ -26,6 +26,15 @@ export const FoundObject = record({
 });
 export type FoundObject = Read<typeof FoundObject>;
 
+export const HeadPrediction = record({
+  label: optional(anyText),
+  labels: optional(listOf(anyText)),
+  steps: optional(listOf(anything)),
+  probabilities: optional(mapOf(anything)),
+  values: optional(mapOf(number)),
+});
+export type HeadPrediction = Read<typeof HeadPrediction>;
+
 export const InstancePrediction = record({
   instance: optional(number),
   start: anything,
@@ -35,8 +44,9 @@ export const InstancePrediction = record({
   labels: optional(listOf(anyText)),
   steps: optional(listOf(anything)),
   probabilities: optional(mapOf(anything)),
-  values: optional(mapOf(number)),
+  values: optional(mapOf(anything)),
   objects: optional(listOf(FoundObject)),
+  heads: optional(mapOf(HeadPrediction)),
 });
 export type InstancePrediction = Read<typeof InstancePrediction>;
 
@@ -66,6 +76,19 @@ export const ImageFit = record({
 });
 export type ImageFit = Read<typeof ImageFit>;
 
+export const Head = record({
+  name: anyText,
+  kind: oneOf("classification", "multilabel", "regression"),
+  shape: listOf(number),
+  labels: listOf(anyText),
+  are_probabilities: orElse(flag, false),
+  is_sparse: orElse(flag, false),
+  is_in_dict: orElse(flag, false),
+  has_loss: orElse(flag, true),
+  metrics: orElse(mapOf(anyText), {}),
+});
+export type Head = Read<typeof Head>;
+
 export const ServedTask = record({
   task: anyText,
   title: anyText,
@@ -83,6 +106,7 @@ export const ServedTask = record({
   example: optional(fields),
   most_instances: number,
   thresholds: optional(listOf(number)),
+  heads: optional(listOf(Head)),
   version: number,
   ignored: orElse(listOf(anyText), []),
 });

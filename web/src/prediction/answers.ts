@@ -11,7 +11,8 @@ import { softmax } from "./softmax";
 const PRESENT = 0.5;
 
 type Prediction = PredictionsReply["predictions"][number];
-export type Task = Pick<ServedTask, "kind" | "labels" | "steps" | "takes"> & Partial<Pick<ServedTask, "thresholds">>;
+export type Task = Pick<ServedTask, "kind" | "labels" | "steps" | "takes"> &
+  Partial<Pick<ServedTask, "thresholds" | "heads">>;
 
 export interface Answer {
   readonly labels: readonly string[];

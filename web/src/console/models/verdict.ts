@@ -31,7 +31,21 @@ export function verdictParts(verdict: Verdict, choose: ChooseRow | null = null):
   const ofNew = assessment.new_clients === null ? [] : tabulate(assessment.new_clients, " (new clients)");
   const timeline = assessment.timeline === null ? [] : [forecastChart(assessment.timeline)];
   const trades = tabulateTrades(assessment.trades, choose);
-  return [paragraph(summary), ...warnings, ...sentences, ...trades, ...ofNew, ...timeline, ...results];
+  const heads = [...verdict.heads.values()].map((head) => paragraph(head.summary));
+  // Heads of one kind are all in the model's own tables.
+  const byHead =
+    tables.length > 0 ? [] : [...assessment.heads].flatMap(([name, own]) => tabulate(own, ` (head ${name})`));
+  return [
+    paragraph(summary),
+    ...heads,
+    ...warnings,
+    ...sentences,
+    ...trades,
+    ...ofNew,
+    ...timeline,
+    ...results,
+    ...byHead,
+  ];
 }
 
 /** Below this, a client's result is uncertain. */

@@ -1,0 +1,48 @@
+"""The `Predictions` of a model with several heads: those of each head, and their columns in a table."""
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from edgetrain.common.array_types import Array
+from edgetrain.common.decisions import decide_classes
+from edgetrain.models.inference.answers import split_head_values
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.models.predictions import Predictions
+
+
+def split_predictions(whole: "Predictions") -> dict[str, "Predictions"]:
+    """Return the predictions of each head by its name, as if it were a model of its own."""
+    found = {}
+    for head, values in split_head_values(whole.outputs, whole.kind, whole.values):
+        classes = None
+        if head.kind == "classification" and not head.steps:
+            classes = tuple(head.labels[at] for at in decide_classes(values, None).tolist())
+        found[head.name] = replace(
+            whole, labels=head.labels, values=values, classes=classes, kind=head.kind, outputs=()
+        )
+    return found
+
+
+def list_head_columns(whole: "Predictions") -> list[tuple[str, Array]]:
+    """Return the titles and the cells of a CSV file's columns: each head's class, and its probabilities or numbers.
+
+    A head with a single output for two classes has only the probability of the second.
+    """
+    columns: list[tuple[str, Array]] = []
+    for head in whole.outputs:
+        name, own = head.name, whole.heads[head.name]
+        if own.kind != "classification":
+            columns += zip(own.labels, own.values.T, strict=True)
+            continue
+        steps = own.values.reshape(len(own), -1, len(own.labels))
+        for step in range(steps.shape[1]):
+            title = name if own.classes is not None else f"{name}_{step}"
+            columns.append((f"{title}_prediction", np.array(own.labels, object)[decide_classes(steps[:, step], None)]))
+            if not head.is_one_hot:
+                columns.append((title, steps[:, step, 1]))
+            else:
+                columns += [(f"{title}_{label}", steps[:, step, at]) for at, label in enumerate(own.labels)]
+    return columns
