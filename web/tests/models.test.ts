@@ -135,6 +135,7 @@ test("describes a version's metrics and origin", () => {
     { training_id: "t-1" },
     { source: "huggingface:facebook/detr-resnet-50", trained_on: "COCO 2017" },
     { source: "npm:other", trained_on: "cats" },
+    { simulation: "wear-1", round: 3 },
     {},
   ];
   expect(lineages.map((lineage) => originOf({ ...version, lineage }))).toEqual([
@@ -142,6 +143,7 @@ test("describes a version's metrics and origin", () => {
     { name: "t-1", link: "#trainings/t-1", words: "central training" },
     { name: "DETR ResNet-50", link: null, words: "pretrained on COCO 2017" },
     { name: "npm:other", link: null, words: "pretrained on cats" },
+    { name: "wear-1", link: null, words: "imported simulation" },
     { name: null, link: null, words: "imported" },
   ]);
 });

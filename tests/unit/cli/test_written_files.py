@@ -4,6 +4,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import shlex
 import shutil
 import sys
@@ -49,6 +50,8 @@ from tests.helpers.sites.servers import invitation
 TREES = "--client-column farm --model trees --rounds 1 --no-baselines --cores 1"
 PEER = public_text(X25519PrivateKey.from_private_bytes(bytes([1]) * 32))
 OLD = b"an earlier result"
+#: Each simulation draws the end of its id.
+RUN_ID = re.compile(r"(?<=soil-)[0-9a-f]{8}")
 
 
 @dataclass
@@ -423,7 +426,8 @@ def check_old_state(target: Path, old: dict[str, bytes], new: dict[str, bytes], 
         recover_folder(shutil.copytree(target, recovered))
         found = read_visible(recovered)
     if UNFINISHED_FILE in found:  # a simulation marks its folder until its end: with only records, or with all results
-        assert "report.html" not in found or found.keys() == {*new, UNFINISHED_FILE}
+        names, whole = ({RUN_ID.sub("", name) for name in one} for one in (found, new))
+        assert "report.html" not in found or names == {*whole, UNFINISHED_FILE}
     else:
         assert found == old
 
