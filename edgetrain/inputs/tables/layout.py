@@ -1,6 +1,6 @@
-"""The place of each column among an example's numbers, and the names and types of an ONNX model that takes the columns."""
+"""The place of each column among an example's numbers, and the inputs of an ONNX model that takes the columns."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
@@ -8,14 +8,10 @@ import numpy as np
 
 from edgetrain.common.array_types import Array
 from edgetrain.common.text.names import plain
-from edgetrain.contracts import Kind, TaskSpec
+from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
 from edgetrain.inputs.tables.matching import find_columns
 
-#: The meanings of the outputs, which are also their names unless a column has one of these.
-CLASSES: Final = "classes"
-PROBABILITIES: Final = "probabilities"
-VALUES: Final = "values"
 #: The producer's name in such a model's file.
 COLUMNS_PRODUCER: Final = "edgetrain columns"
 #: Stands for any category that a task does not know.
@@ -61,20 +57,13 @@ def list_inputs(columns: Columns) -> list[ColumnInput]:
     seen = {""}
     begin = 0
     for column in columns.columns:
-        name = _find_free_name(column.name, taken) if column.name in seen else column.name
+        name = find_free_name(column.name, taken) if column.name in seen else column.name
         taken.add(name)
         seen.add(name)
         width = len(column.scales) + column.gaps
         inputs.append(ColumnInput(column, name, begin, width))
         begin += width
     return inputs
-
-
-def name_outputs(kind: Kind, inputs: Sequence[ColumnInput]) -> dict[str, str]:
-    """Return the name of each output by its meaning, in their order. One that an input has, too, gets an underscore."""
-    meanings = {"regression": [VALUES], "multilabel": [PROBABILITIES]}.get(kind, [CLASSES, PROBABILITIES])
-    taken = {one.name for one in inputs}
-    return {meaning: _find_free_name(meaning, taken) for meaning in meanings}
 
 
 def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
@@ -86,7 +75,7 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
             is_gap = own[:, -1] != 0 if column.gaps else False
             inputs[one.name] = np.where(is_gap, np.nan, own[:, 0].astype(np.float64))
         elif isinstance(column, Category):
-            unknown = _find_free_name(UNKNOWN_TEXT, {plain(str(value)) for value in column.values})
+            unknown = find_free_name(UNKNOWN_TEXT, {plain(str(value)) for value in column.values})
             texts = np.array([unknown, *map(str, column.values), ""], object)
             inputs[one.name] = texts[(own @ np.arange(1, one.width + 1, dtype=np.float32)).astype(np.intp)]
         else:
@@ -94,7 +83,8 @@ def split_by_column(columns: Columns, x: Array) -> dict[str, Array]:
     return inputs
 
 
-def _find_free_name(name: str, taken: Collection[str]) -> str:
+def find_free_name(name: str, taken: Collection[str]) -> str:
+    """Return a name with as many underscores after it as it needs to differ from those that are `taken`."""
     while name in taken:
         name += "_"
     return name

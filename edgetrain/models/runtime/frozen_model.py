@@ -74,6 +74,11 @@ class FrozenModel:
         """Return the name of the `preferred` output if the model has it, otherwise that of the Keras model's."""
         return preferred if preferred in self.outputs else min(self.outputs, key=lambda name: name == LOGITS)
 
+    def count_numbers(self, output: str) -> int:
+        """Return how many numbers an output has for one example."""
+        (found,) = (one for one in self.interpreter.get_output_details() if one["name"] == output)
+        return int(np.prod(found["shape"][1:]))
+
     def largest_tensor(self) -> int:
         """Return the bytes of the largest weight or intermediate result. A small file can have large results."""
         tensors = self.interpreter.get_tensor_details()

@@ -1,6 +1,6 @@
 """`usage.json`: a model's inputs and outputs, with every default stated, for programs that do not have Edgetrain."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -11,17 +11,19 @@ from edgetrain.inputs.declarations import find_served_settings
 from edgetrain.inputs.logs.spec import Windows
 from edgetrain.inputs.tables.cells import GAP, gap_numbers
 from edgetrain.inputs.tables.columns import Category, Columns, Number
-from edgetrain.inputs.tables.layout import ColumnInput, find_input_columns, list_inputs, name_outputs
+from edgetrain.inputs.tables.layout import ColumnInput, find_input_columns, list_inputs
 from edgetrain.inputs.tables.spellings import list_known_numbers, list_known_words
+from edgetrain.models.inference.answer_parts import AnswerPart, name_outputs
 from edgetrain.models.inference.interfaces import describe_interface
 
 
 @dataclass(frozen=True)
 class ModelFiles:
-    """The `names` in a model's folder, the name of the `output` that all its models have, and whether its ONNX takes columns."""
+    """The `names` in a model's folder, the `output` that all its models have with its `parts`, and whether its ONNX takes columns."""
 
     names: Collection[str]
     output: str
+    parts: Sequence[AnswerPart]
     takes_columns: bool
 
 
@@ -30,16 +32,13 @@ def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
     interface = describe_interface(spec)
     facts: dict[str, Any] = {
         "task": spec.task,
-        "kind": spec.kind,
-        "labels": interface.labels,
-        "steps": interface.steps,
-        "thresholds": interface.thresholds,
         "shape": spec.x.shape,
         "output": files.output,
+        "answers": [*map(asdict, files.parts)],
     }
     settings = find_served_settings(interface)
     if (columns := find_input_columns(spec)) is not None:
-        facts |= _describe_table(spec, columns, takes_columns=files.takes_columns)
+        facts |= _describe_table(columns, files)
         facts["example"] = [interface.example or dict.fromkeys(columns.names, 0)]
     elif isinstance(settings, Windows):
         facts["windows"] = {
@@ -52,18 +51,18 @@ def collect_facts(spec: TaskSpec, files: ModelFiles) -> dict[str, Any]:
     return facts
 
 
-def _describe_table(spec: TaskSpec, columns: Columns, *, takes_columns: bool) -> dict[str, Any]:
+def _describe_table(columns: Columns, files: ModelFiles) -> dict[str, Any]:
     inputs = list_inputs(columns)
-    facts = {
-        "columns": [_describe_column(one, columns.missing, takes_columns=takes_columns) for one in inputs],
+    facts: dict[str, Any] = {
+        "columns": [_describe_column(one, columns.missing, takes_columns=files.takes_columns) for one in inputs],
         "gap_pattern": GAP.pattern,
         "gap_texts": [text.strip().lower() for text in columns.missing],
         "gap_numbers": gap_numbers(columns.missing),
     }
     if any(isinstance(one.column, Number) for one in inputs):
         facts["yes_and_no"] = {word: int(meaning) for word, meaning in EVERY.items()}
-    if takes_columns:
-        facts["onnx_outputs"] = name_outputs(spec.kind, inputs)
+    if files.takes_columns:
+        facts["onnx_outputs"] = name_outputs(files.parts, [one.name for one in inputs])
     return facts
 
 

@@ -7,9 +7,8 @@ from typing import Any
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
 from edgetrain.inputs.declarations import find_served_settings
-from edgetrain.inputs.tables.layout import CLASSES, PROBABILITIES, VALUES
+from edgetrain.models.inference.answer_parts import CLASSES, AnswerPart
 from edgetrain.models.inference.interfaces import describe_interface
-from edgetrain.models.runtime.frozen_model import LOGITS
 from edgetrain.sdk.models.usage import programs, wording
 from edgetrain.sdk.models.usage.facts import ModelFiles, collect_facts
 
@@ -21,8 +20,8 @@ def describe_usage(spec: TaskSpec, files: ModelFiles) -> dict[str, bytes]:
     facts = collect_facts(spec, files)
     sections = [f"# How to use the model {spec.task}", wording.INTRODUCTION]
     if files.takes_columns:
-        sections += _describe_column_graph(facts)
-    sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(facts)]
+        sections += _describe_column_graph(facts, files.parts)
+    sections += ["## The input", *_describe_input(spec, facts), "## The output", *_describe_output(files)]
     sections += ["## Code", wording.CODE, _fence(*_list_shared_code(facts)), *_describe_runtimes(files)]
     page = "\n\n".join(section.strip() for section in sections)
     return {
@@ -31,7 +30,7 @@ def describe_usage(spec: TaskSpec, files: ModelFiles) -> dict[str, bytes]:
     }
 
 
-def _describe_column_graph(facts: Facts) -> Iterator[str]:
+def _describe_column_graph(facts: Facts, parts: Sequence[AnswerPart]) -> Iterator[str]:
     """Yield the section on a `model.onnx` that takes the columns."""
     columns, outputs = facts["columns"], facts["onnx_outputs"]
     kinds = {column["kind"] for column in columns}
@@ -45,15 +44,12 @@ def _describe_column_graph(facts: Facts) -> Iterator[str]:
     ]
     yield _tabulate(("input", "type", "column"), rows)
     yield from (text for kind, text in wording.GRAPH_INPUTS.items() if kinds & {*kind})
-    shape = ", ".join(map(str, ["rows", *facts["steps"]]))
-    rows = [
-        (
-            _quote(name),
-            f"string [{shape}]" if meaning == CLASSES else f"float64 [{shape}, {len(facts['labels'])}]",
-            wording.GRAPH_OUTPUTS[meaning],
-        )
-        for meaning, name in outputs.items()
-    ]
+    rows = []
+    for part in parts:
+        for content in part.contents:
+            shape = ", ".join(map(str, ["rows", *part.steps]))
+            tensor = f"string [{shape}]" if content == CLASSES else f"float64 [{shape}, {len(part.labels)}]"
+            rows.append((_quote(outputs[part.prefix + content]), tensor, wording.GRAPH_OUTPUTS[content]))
     yield _tabulate(("output", "type", "content"), rows)
 
 
@@ -69,7 +65,10 @@ def _write_first_call(facts: Facts) -> str:
 def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
     yield wording.EXAMPLES.format(shape=", ".join(map(str, facts["shape"])))
     if "columns" in facts:
-        rows = [(_name_positions(one), _quote(one["name"]), _describe_numbers(one)) for one in facts["columns"]]
+        rows = [
+            (_name_positions(one["first"], one["count"]), _quote(one["name"]), _describe_numbers(one))
+            for one in facts["columns"]
+        ]
         yield _tabulate(("positions", "column", "numbers"), rows)
         kinds = {column["kind"] for column in facts["columns"]}
         yield from (text for kind, text in wording.FORMULAS.items() if kind in kinds)
@@ -88,8 +87,7 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
             yield "The numbers are from {:g} to {:g}.".format(*interface.x_range)
 
 
-def _name_positions(column: Facts) -> str:
-    first, count = column["first"], column["count"]
+def _name_positions(first: int, count: int) -> str:
     return f"{first} to {first + count - 1}" if count > 1 else str(first) if count else "none"
 
 
@@ -111,14 +109,22 @@ def _describe_numbers(column: Facts) -> str:
     return f"{numbers}; then 1 for a gap, else 0" if column["gaps"] else numbers
 
 
-def _describe_output(facts: Facts) -> Iterator[str]:
-    yield wording.OUTPUTS[facts["kind"], facts["output"] == LOGITS].format(output=facts["output"])
-    if facts["steps"]:
-        yield f"An example has such numbers for each of its steps, which have the shape {[*facts['steps']]}."
-    yield f"The labels are, in this order: {_list(facts['labels'])}."
-    if facts["kind"] == "classification":
-        thresholds = facts["thresholds"]
-        yield wording.MOST_LIKELY if thresholds is None else wording.THRESHOLDS.format(", ".join(map(repr, thresholds)))
+def _describe_output(files: ModelFiles) -> Iterator[str]:
+    yield wording.OUTPUT.format(output=files.output)
+    if files.parts[0].prefix:
+        yield wording.HEADS
+    for part in files.parts:
+        if part.prefix:
+            positions = _name_positions(part.first, part.count)
+            yield f"**The head {_quote(part.prefix.removesuffix('_'))}** is at the positions {positions}."
+        yield wording.OUTPUTS[part.kind, part.are_logits]
+        if part.steps:
+            yield f"An example has such numbers for each of its steps, which have the shape {[*part.steps]}."
+        yield f"The labels are, in this order: {_list(part.labels)}."
+        if part.thresholds is not None:
+            yield wording.THRESHOLDS.format(", ".join(map(repr, part.thresholds)))
+        elif part.kind == "classification":
+            yield wording.MOST_LIKELY
 
 
 def _list_shared_code(facts: Facts) -> Iterator[str]:
@@ -130,14 +136,7 @@ def _list_shared_code(facts: Facts) -> Iterator[str]:
         yield programs.TABLE.format(", ".join(f'"{kind}": encode_{kind}' for kind in kinds))
     else:
         yield programs.WINDOWS if "windows" in facts else programs.ARRAYS
-    are_logits = facts["output"] == LOGITS
-    if facts["kind"] == "classification":
-        steps = [programs.SOFTMAX if are_logits else programs.COMPLEMENT, programs.DECISION]
-    elif facts["kind"] == "multilabel":
-        steps = [programs.SIGMOID if are_logits else "", programs.RETURN.format(PROBABILITIES)]
-    else:
-        steps = [programs.RETURN.format(VALUES)]
-    yield "\n".join(step.strip("\n") for step in (programs.ANSWER, *steps) if step)
+    yield programs.ANSWER
 
 
 def _describe_runtimes(files: ModelFiles) -> Iterator[str]:

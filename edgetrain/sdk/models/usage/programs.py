@@ -168,31 +168,25 @@ rows = np.zeros([1, *usage["shape"]])
 """
 
 ANSWER: Final = """
-def answer(output):
-    values = np.asarray(output, np.float64).reshape(len(output), *usage["steps"], -1)
-"""
-SIGMOID: Final = """
-    values = np.exp(-np.logaddexp(0, -values))
-"""
-SOFTMAX: Final = """
-    if values.shape[-1] < len(usage["labels"]):
-        values = np.concatenate([0 * values, values], -1)
-    values = np.exp(values - values.max(-1, keepdims=True))
-    values /= values.sum(-1, keepdims=True)
-"""
-COMPLEMENT: Final = """
-    if values.shape[-1] < len(usage["labels"]):
-        values = np.concatenate([1 - values, values], -1)
-"""
-DECISION: Final = """
-    thresholds = np.array(usage["thresholds"] or [1] * values.shape[-1])
+def read_part(output, part):
+    values = output[:, part["first"] : part["first"] + part["count"]].reshape(len(output), *part["steps"], -1)
+    if part["kind"] == "regression":
+        return {"values": values}
+    if part["kind"] == "multilabel":
+        return {"probabilities": np.exp(-np.logaddexp(0, -values)) if part["are_logits"] else values}
+    if values.shape[-1] < len(part["labels"]):
+        values = np.concatenate([0 * values if part["are_logits"] else 1 - values, values], -1)
+    if part["are_logits"]:
+        values = np.exp(values - values.max(-1, keepdims=True))
+        values /= values.sum(-1, keepdims=True)
+    thresholds = np.array(part["thresholds"] or [1] * len(part["labels"]))
     order = np.argsort(thresholds, kind="stable")
     best = order[(values / thresholds)[..., order].argmax(-1)]
-    return {"classes": np.array(usage["labels"])[best], "probabilities": values}
-"""
-#: Its field is the name of the answers.
-RETURN: Final = """
-    return {{"{}": values}}
+    return {"classes": np.array(part["labels"])[best], "probabilities": values}
+
+def answer(output):
+    output = np.asarray(output, np.float64).reshape(len(output), -1)
+    return {part["prefix"] + name: one for part in usage["answers"] for name, one in read_part(output, part).items()}
 """
 
 ONNX_WITH_COLUMNS: Final = f"""
@@ -232,7 +226,10 @@ import keras
 model = keras.models.load_model("{keys.KERAS_FILE}", compile=False)
 
 def predict(rows):
-    return answer(model.predict(encode(rows), verbose=0))
+    outputs = model.predict(encode(rows), verbose=0)
+    if isinstance(outputs, dict):
+        outputs = [outputs[part["prefix"][:-1]] for part in usage["answers"]]
+    return answer(np.hstack([one.reshape(len(one), -1) for one in keras.tree.flatten(outputs)]))
 
 print(predict(rows))
 """

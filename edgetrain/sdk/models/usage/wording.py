@@ -3,7 +3,7 @@
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.inputs.tables.layout import CLASSES, PROBABILITIES, VALUES
+from edgetrain.models.inference.answer_parts import CLASSES, PROBABILITIES, VALUES
 
 INTRODUCTION: Final = f"""
 This page says how to get the answers of `edgetrain.predict` without Edgetrain. `{keys.USAGE_FACTS_FILE}` has the same facts for
@@ -90,23 +90,24 @@ OTHER_INPUTS: Final = {
 }
 ARRAYS: Final = "An example is an array like those of the training data."
 
-_LEAD: Final = "The output for such examples, which LiteRT calls `{output}`, has"
-#: The task's kind, and whether the models give logits -> what they give.
+OUTPUT: Final = "This section is about the output for such examples, which LiteRT calls `{output}`."
+HEADS: Final = "Keras has an output for each head. In the other files they are flattened, and follow each other."
+#: The kind of an answer, and whether the models give logits for it -> what they give.
 OUTPUTS: Final = {
-    ("regression", False): f"{_LEAD} the predicted number for each label, in its own unit.",
-    ("multilabel", False): f"{_LEAD} each label's probability. A label is present from 0.5 on.",
+    ("regression", False): "It has the predicted number for each label, in its own unit.",
+    ("multilabel", False): "It has each label's probability. A label is present from 0.5 on.",
     (
         "multilabel",
         True,
-    ): f"{_LEAD} a logit z for each label. It is present if its probability, 1 / (1 + exp(-z)), is at least 0.5.",
+    ): "It has a logit z for each label, which is present if its probability 1 / (1 + exp(-z)) is 0.5 or more.",
     (
         "classification",
         False,
-    ): f"{_LEAD} each class's probability. A single number p stands for the two classes 1 - p and p.",
+    ): "It has each class's probability. A single number p stands for the two classes 1 - p and p.",
     (
         "classification",
         True,
-    ): f"{_LEAD} logits, whose softmax is each class's probability. A single logit z stands for 0 and z.",
+    ): "It has logits, whose softmax is each class's probability. A single logit z stands for 0 and z.",
 }
 MOST_LIKELY: Final = "The predicted class is the most likely one, and in a tie the first."
 THRESHOLDS: Final = """

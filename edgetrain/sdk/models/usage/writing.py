@@ -8,6 +8,7 @@ from edgetrain.common.quiet import quiet
 from edgetrain.common.whole_files import write_files
 from edgetrain.errors import ProgramInvalid
 from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER
+from edgetrain.models.inference.answer_parts import list_answer_parts
 from edgetrain.models.runtime.frozen_model import FrozenModel
 from edgetrain.sdk.models.saved_files import list_staying_files
 from edgetrain.sdk.models.staged_models import StagedModel
@@ -28,14 +29,15 @@ def write_usage(model: StagedModel, folder: Path) -> None:
         return
     try:
         with quiet():  # LiteRT prints a greeting
-            output = FrozenModel(model.folder / keys.MODEL_FILE, in_place=True).output()
+            frozen = FrozenModel(model.folder / keys.MODEL_FILE, in_place=True)
     except ProgramInvalid as error:
         model.note(f"{keys.USAGE_FILE} is not written: {error}")
         return
     paths = {name: folder / name for name in list_staying_files(folder, model.folder)}
     paths |= {path.name: path for path in model.folder.iterdir()}
     takes_columns = keys.ONNX_FILE in paths and _takes_columns(paths[keys.ONNX_FILE])
-    write_files(model.folder, describe_usage(model.spec, ModelFiles(paths, output, takes_columns)))
+    files = ModelFiles(paths, frozen.output(), list_answer_parts(model.spec, frozen), takes_columns)
+    write_files(model.folder, describe_usage(model.spec, files))
 
 
 def _takes_columns(onnx_file: Path) -> bool:

@@ -12,11 +12,13 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.federated.learners.trees.features import list_features
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT, Forest
+from edgetrain.federated.learners.trees.quantiles import MIN_NORMAL
 from edgetrain.inputs.tables.columns import Category, Columns, Number, Text
-from edgetrain.inputs.tables.layout import CLASSES, ColumnInput, list_inputs, name_outputs, split_by_column
+from edgetrain.inputs.tables.layout import ColumnInput, list_inputs, split_by_column
 from edgetrain.inputs.tables.matching import find_columns
 from edgetrain.inputs.tables.table import Table
-from edgetrain.models.inference.answers import convert_outputs
+from edgetrain.models.inference.answer_parts import CLASSES, list_answer_parts, name_outputs
+from edgetrain.models.inference.answers import convert_outputs, split_head_values
 from edgetrain.models.inference.interfaces import describe_interface
 from edgetrain.models.inference.onnx_model import FATAL_LOG_LEVEL, load_onnx_runtime
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
@@ -44,7 +46,7 @@ def check_encoded_graph(body: bytes, spec: TaskSpec, reference: FrozenModel, for
     x = _make_up_examples(columns, spec, forest)
     (found,) = _run(body, {"input": x}).values()
     wanted = _run_reference(reference, x)
-    _compare(found, wanted, TREE_TOLERANCE * np.abs(wanted).max())
+    _compare(found, wanted, TREE_TOLERANCE * _find_largest(wanted))
 
 
 def check_column_graph(
@@ -53,8 +55,9 @@ def check_column_graph(
     """Check a graph that takes the `columns`. Raises as `check_encoded_graph` does."""
     interface = describe_interface(spec)
 
-    def predict(x: Array) -> Array:
-        return convert_outputs(interface, _run_reference(reference, x).reshape(len(x), *interface.steps, -1))
+    def predict(x: Array) -> list[Array]:
+        values = convert_outputs(interface, _run_reference(reference, x).reshape(len(x), *interface.steps, -1))
+        return [own for _, own in split_head_values(spec.heads, spec.kind, values)] or [values]
 
     x = _make_up_examples(columns, spec, forest)
     try:
@@ -64,19 +67,24 @@ def check_column_graph(
     inputs = split_by_column(columns, x)
     x = _encode_inputs(columns, inputs)
     wanted = predict(x)
-    largest = np.abs(wanted[np.isfinite(wanted)]).max(initial=0)
-    allowed = TREE_TOLERANCE * largest
-    if forest is None:
-        nudged = np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)
-        allowed = NETWORK_TOLERANCE * largest + LAST_BITS * np.nanmax(np.abs(predict(nudged) - wanted), initial=0)
-    answers = _run(body, inputs)
-    outputs = name_outputs(spec.kind, list_inputs(columns))
-    values = answers[[*outputs.values()][-1]]
-    _compare(values, wanted, allowed)
-    if CLASSES in outputs:
-        classes = np.array(interface.labels, object)[decide_classes(values, interface.thresholds)]
-        if (answers[outputs[CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
-            raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would choose other classes than predict")
+    # Trees have to take the same side of every split.
+    nudged = predict(np.where(np.abs(x) > LARGE_NUMBER, np.nextafter(x, np.inf), x)) if forest is None else wanted
+    found, parts = _run(body, inputs), list_answer_parts(spec, reference)
+    names = name_outputs(parts, inputs)
+    for part, own, moved in zip(parts, wanted, nudged, strict=True):
+        tolerance = NETWORK_TOLERANCE if forest is None else TREE_TOLERANCE
+        allowed = tolerance * _find_largest(own) + LAST_BITS * _find_largest(moved - own)
+        values = found[names[part.prefix + part.contents[-1]]]
+        _compare(values, own, allowed)
+        if CLASSES in part.contents:
+            classes = np.array(part.labels, object)[decide_classes(values, part.thresholds)]
+            if (found[names[part.prefix + CLASSES]] != classes)[np.isfinite(values).all(-1)].any():
+                raise ProgramInvalid(f"{keys.ONNX_FILE} is not written, because it would choose other classes")
+
+
+def _find_largest(numbers: Array) -> float:
+    """Return the largest magnitude among the finite numbers."""
+    return float(np.abs(numbers[np.isfinite(numbers)]).max(initial=0))
 
 
 def _encode_inputs(columns: Columns, inputs: Mapping[str, Array]) -> Array:
@@ -101,7 +109,9 @@ def _make_up_examples(columns: Columns, spec: TaskSpec, forest: Forest | None) -
         for at, feature in enumerate(list_features(spec)):
             thresholds = forest.threshold[(forest.feature == at) & (forest.threshold < MAX_FLOAT)]
             if len(thresholds):
-                candidates = np.concatenate([thresholds, np.nextafter(thresholds, np.inf)])
+                above = np.nextafter(thresholds, np.inf)
+                above[np.abs(above) < MIN_NORMAL] = MIN_NORMAL  # LiteRT may read a subnormal number as 0
+                candidates = np.concatenate([thresholds, above])
                 x[::2, feature.input] = rng.choice(candidates, len(x[::2]))
     for one in list_inputs(columns):
         _shape_column(rng, one, x[:, one.begin : one.begin + one.width], columns)

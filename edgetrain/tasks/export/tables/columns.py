@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from functools import partial, reduce
 from typing import Final
 
 import numpy as np
@@ -42,14 +43,13 @@ def read_column(graph: GraphWriter, wanted: ColumnInput, missing: Collection[str
     return ReadColumn(wanted, graph.apply("Where", is_gap, filling, graph.cast(given, FLOAT)), is_gap)
 
 
-def mark_refused_rows(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor | None:
-    """Return float32 [rows]: NaN if a row has a gap that cannot be filled, or a number beyond float32, and 0 otherwise."""
-    marks = None
-    for one in columns:
-        if one.is_gap:
-            own = graph.apply("Sub", one.values, one.values)
-            marks = own if marks is None else graph.apply("Add", marks, own)
-    return marks
+def blank_refused_rows(graph: GraphWriter, output: Tensor, columns: Sequence[ReadColumn]) -> Tensor:
+    """Return an `output` [rows, numbers] with NaN in the rows that have a gap which cannot be filled, or a number beyond float32."""
+    # The difference is 0 for a finite number, and otherwise NaN.
+    marks = [graph.apply("Sub", one.values, one.values) for one in columns if one.is_gap]
+    if not marks:
+        return output
+    return graph.apply("Add", output, graph.reshape(reduce(partial(graph.apply, "Add"), marks), -1, 1))
 
 
 def encode_examples(graph: GraphWriter, columns: Sequence[ReadColumn]) -> Tensor:

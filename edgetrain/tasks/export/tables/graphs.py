@@ -1,6 +1,6 @@
 """Make a table's `model.onnx`, and check it against the version's `model.tflite`, which `predict` runs."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
@@ -12,24 +12,24 @@ from edgetrain.common.array_types import Array
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
-from edgetrain.federated.learners.trees.features import list_features
+from edgetrain.federated.learners.trees.features import Feature, list_features
 from edgetrain.federated.learners.trees.forest import Forest
 from edgetrain.federated.learners.trees.objective import Objective
 from edgetrain.inputs.tables.columns import Columns
-from edgetrain.inputs.tables.layout import CLASSES, COLUMNS_PRODUCER, PROBABILITIES, list_inputs, name_outputs
-from edgetrain.models.inference.interfaces import describe_interface
+from edgetrain.inputs.tables.layout import COLUMNS_PRODUCER, list_inputs
+from edgetrain.models.inference.answer_parts import list_answer_parts, name_outputs
 from edgetrain.models.runtime.frozen_model import LOGITS, FrozenModel
-from edgetrain.tasks.export.tables.answers import compute_answers, compute_values
+from edgetrain.tasks.export.tables.answers import add_answer
 from edgetrain.tasks.export.tables.checks import check_column_graph, check_encoded_graph
 from edgetrain.tasks.export.tables.columns import (
+    blank_refused_rows,
     encode_examples,
-    mark_refused_rows,
     read_column,
     read_column_feature,
     read_encoded_feature,
 )
 from edgetrain.tasks.export.tables.trees import compute_scores
-from edgetrain.tasks.export.tables.writer import GraphWriter
+from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
 
 #: The input of a graph that takes encoded examples, and the output of trees that predict numbers, as in `model.tflite`.
 INPUT: Final = "input"
@@ -46,9 +46,7 @@ def export_trees(spec: TaskSpec, weights: Mapping[str, Array], frozen: bytes) ->
     output = NUMBERS if objective.has_numbers else LOGITS
     graph = GraphWriter([INPUT, output])
     x = graph.add_input(INPUT, np.float32, spec.x.shape)
-    scores = compute_scores(graph, forest, list_features(spec), partial(read_encoded_feature, graph, x))
-    if objective.is_binary:  # the first class has the logit 0
-        scores = graph.apply("Pad", scores, graph.store([0, 1, 0, 0], np.int64))
+    scores = _compute_output(graph, spec, forest, partial(read_encoded_feature, graph, x))
     graph.add_output(output, scores, np.float32, [objective.labels])
     body = graph.serialise("edgetrain")
     check_encoded_graph(body, spec, _load(frozen), forest)
@@ -63,31 +61,40 @@ def export_by_column(spec: TaskSpec, columns: Columns, model: Mapping[str, Array
     Raises:
         ProgramInvalid: it would not run, or give other results.
     """
-    interface, reference = describe_interface(spec), _load(frozen)
-    inputs = list_inputs(columns)
-    outputs = name_outputs(spec.kind, inputs)
+    reference, inputs = _load(frozen), list_inputs(columns)
+    parts = list_answer_parts(spec, reference)
+    outputs = name_outputs(parts, [one.name for one in inputs])
     graph = GraphWriter([*(one.name for one in inputs), *outputs.values()])
     read = [read_column(graph, one, columns.missing) for one in inputs]
     forest = None
     if isinstance(model, bytes):
-        try:
-            output = graph.embed(onnx.load_model_from_string(model), encode_examples(graph, read))
-        except (RuntimeError, onnx.version_converter.ConvertError) as error:
-            raise ProgramInvalid(f"{keys.ONNX_FILE} cannot get an input for each column: {error}") from error
-        size = reference.read(reference.output()).size
+        output = graph.apply("Flatten", _embed_network(graph, model, encode_examples(graph, read)))
     else:
         forest = _read_forest(spec, model)
-        output = compute_scores(graph, forest, list_features(spec), partial(read_column_feature, graph, read))
-        size = len(forest.bias)
-    values = compute_values(graph, output, interface, size, are_probabilities=PROBABILITIES in reference.outputs)
-    for meaning, tensor in compute_answers(graph, values, interface, mark_refused_rows(graph, read)).items():
-        if meaning == CLASSES:
-            graph.add_output(outputs[meaning], tensor, object, interface.steps)
-        else:
-            graph.add_output(outputs[meaning], tensor, np.float64, [*interface.steps, len(interface.labels) or size])
+        output = _compute_output(graph, spec, forest, partial(read_column_feature, graph, read))
+    output = blank_refused_rows(graph, output, read)
+    for part in parts:
+        add_answer(graph, output, part, outputs)
     body = graph.serialise(COLUMNS_PRODUCER)
     check_column_graph(body, spec, columns, reference, forest)
     return body
+
+
+def _embed_network(graph: GraphWriter, network: bytes, x: Tensor) -> Tensor:
+    try:
+        return graph.embed(onnx.load_model_from_string(network), x)
+    except (RuntimeError, onnx.version_converter.ConvertError) as error:
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} cannot get an input for each column ({error}): save it with columns=False, or without --columns"
+        ) from error
+
+
+def _compute_output(graph: GraphWriter, spec: TaskSpec, forest: Forest, read: Callable[[Feature], Tensor]) -> Tensor:
+    """Return the output of a forest's `model.tflite`, for all rows."""
+    scores = compute_scores(graph, forest, list_features(spec), read)
+    if not Objective(spec).is_binary:
+        return scores
+    return graph.apply("Pad", scores, graph.store([0, 1, 0, 0], np.int64))  # the first class has the logit 0
 
 
 def _read_forest(spec: TaskSpec, weights: Mapping[str, Array]) -> Forest:

@@ -14,8 +14,6 @@ from edgetrain.federated.learners.trees.linear_part import CONSTANT, GAP, NUMBER
 from edgetrain.tasks.export.tables.writer import GraphWriter, Tensor
 
 FLOAT: Final = np.float32
-#: The smallest positive number that LiteRT does not read as 0.
-MIN_NORMAL: Final = np.finfo(FLOAT).tiny
 
 
 def compute_scores(
@@ -103,7 +101,7 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
     """Return the nodes of the tree in this `span`. A split by a subset of categories becomes a search among ranges of codes."""
     tree = _Tree([_Node(scores=forest.value[node]) for node in span])
     unreached = _Node(scores=np.zeros_like(forest.bias))
-    thresholds = _skip_subnormals(forest.threshold[span.start : span.stop]).tolist()
+    thresholds = forest.threshold[span.start : span.stop].tolist()
     for at, node in enumerate(span):
         left = int(forest.left[node]) - span.start
         feature = int(forest.feature[node])
@@ -117,12 +115,6 @@ def _convert_tree(forest: Forest, span: range, features: Sequence[Feature], plac
         elif left != at:
             tree.nodes[at] = _Node(places[feature], thresholds[at], left, left + 1, not forest.missing_right[node])
     return tree.nodes
-
-
-def _skip_subnormals(thresholds: Array) -> Array:
-    """Return thresholds that have all subnormal numbers on the side of 0, as which LiteRT reads them."""
-    nearest = np.where(thresholds < 0, -MIN_NORMAL, np.nextafter(MIN_NORMAL, FLOAT(0)))
-    return np.where(np.abs(thresholds) < MIN_NORMAL, nearest, thresholds)
 
 
 def _describe_trees(forest: Forest, features: Sequence[Feature], places: Mapping[int, int]) -> dict[str, Any]:
