@@ -78,7 +78,8 @@ def check_example_memory(
         InvalidRunInput: it cannot; the message names what changes this.
     """
     examples = 0 if run_input.is_evaluation else count_largest_client(run_input, index)
-    each = min(4 * spec.x.size, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
+    numbers = spec.x.size + (spec.y[0].size if spec.has_shaped_numbers else 0)
+    each = min(4 * numbers, index.test.size // max(index.test_examples, 1))  # images are stored as bytes
     needed = client_mb(run_input, spec, client) + examples * each // limits.MIB
     if examples and needed > memory.client_mb:
         remedy = "divide them among more clients"

@@ -104,7 +104,7 @@ NAN[4, 2, 3, 0] = np.nan
             "x has the shape [20, 2, 4, 8]: expected [20, 8, 8, 1]",
         ),
         ({"x": X, "y": Y[:, None, None]}, "y is int64 [20, 1, 1]: expected one class for each sample"),
-        ({"x": X, "y": np.where(np.arange(20) == 6, 1.5, Y)}, "sample 6 has label 1.5: expected 0 to 9"),
+        ({"x": X, "y": np.where(np.arange(20) == 6, 1.5, Y)}, "sample 6 has label 1.5: expected a whole number"),
         ({"x": X, "y": np.eye(9)[Y % 9]}, "y has the shape [20, 9]: expected one class for each sample, or 10 columns"),
         ({"x": X, "y": np.eye(10)[Y] * 0.5}, "expected a single 1 among zeros"),
         ({"x": X.astype(str), "y": Y}, "expected numbers"),

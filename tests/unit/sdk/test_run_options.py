@@ -51,6 +51,12 @@ def test_the_command_simulate_overrides_a_file_as_federate_does():
     ("options", "words"),
     [
         ({"round": 3}, "round is not an option of a run: did you mean rounds="),
+        ({"local_epochs": 2}, "did you mean epochs="),
+        ({"validation_split": 0.2}, "did you mean test_share="),
+        ({"validation_data": ()}, "did you mean test= of `simulate`"),
+        ({"fraction_fit": 0.5}, "did you mean clients_per_round="),
+        ({"initial_epoch": 1}, "not an option of a run: expected options such as"),
+        ({"local_rate": 1}, "not an option of a run: expected options such as"),
         ({"npz": "dir"}, "npz is an option of the data, not of a run: expected it in `simulate`"),
         ({"initial_seed": 1, "base_version": 1}, "initial_seed and base_version: expected one of them"),
     ],

@@ -158,7 +158,7 @@ def test_without_load_the_data_are_the_clients(task_of):
     [
         (FUNCTION.replace("layers.Dense(3)", "layers.Dense(x)"), ", line 5: the model cannot be built: NameError"),
         (FUNCTION.replace("layers.Input((4,)), ", ""), "expected `keras.layers.Input"),
-        (FUNCTION.replace("(4,)", "(None, 4)"), r"for an example \(None, 4\) is .*: expected known dimensions"),
+        (FUNCTION.replace("(4,)", "(None, 4)"), r"has the shape \(None, 4\), .*: expected that size in place of None"),
         ("def model():\n    return 3\n", "the model is int: expected a Keras model"),
         ("model = 3\n", "does not define a task: expected one class .*, or a function `model`"),
         (FUNCTION + "\nlabels = 3\n", "labels is 3: expected a tuple of strings"),

@@ -1,7 +1,7 @@
 """Copy TensorFlow's operators from one graph into another, and replace some of them."""
 
 from collections.abc import Callable, Container, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 import tensorflow as tf
 
@@ -11,6 +11,10 @@ Tensor = Any
 Operation = Any
 #: Computes an operator's outputs from its inputs, which are tensors of the new graph. An output that nothing uses may be None.
 Replacement = Callable[[Operation, Sequence[Tensor]], Sequence[Tensor]]
+#: Stands for the type of a `BiasAdd` along the second of three axes. Replacing all would rename them, and so change programs' ids.
+BIAS_OF_STEPS: Final = "BiasAddOfSteps"
+#: Examples, steps and channels.
+SERIES_RANK: Final = 3
 
 
 def copied(
@@ -54,9 +58,11 @@ def _result_of(
 ) -> Sequence[Tensor]:
     if operation.type == "Placeholder":
         return [arguments[operation.name]]
-    if operation.type in replacements:
+    is_of_steps = operation.type == "BiasAdd" and operation.get_attr("data_format") == b"NCHW"
+    kind = BIAS_OF_STEPS if is_of_steps and inputs[0].shape.rank == SERIES_RANK else operation.type
+    if kind in replacements:
         with tf.name_scope(operation.name):
-            return replacements[operation.type](operation, inputs)
+            return replacements[kind](operation, inputs)
     return again(operation, inputs)
 
 

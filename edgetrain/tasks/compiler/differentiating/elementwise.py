@@ -5,7 +5,7 @@ from typing import Final
 
 import tensorflow as tf
 
-from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
+from edgetrain.tasks.compiler.differentiating.copying import BIAS_OF_STEPS, Operation, Replacement, Tensor
 from edgetrain.tasks.compiler.lowering.ops import positive, relu
 
 
@@ -20,14 +20,12 @@ def _relu_gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[T
     return [d * positive(activation)]
 
 
-def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _add_bias(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
     """Add a bias to the steps of a series without `BiasAdd`, which the converter has only for images if the channels come first.
 
     Keras adds two series of one channel in this way, if a batch has a single example.
     """
     x, bias = inputs
-    if operation.get_attr("data_format") != b"NCHW" or x.shape.rank != SERIES_RANK:
-        return again(operation, inputs)
     return [x + tf.reshape(bias, [1, -1, 1])]
 
 
@@ -85,11 +83,9 @@ SELU_BOTTOM: Final = 1.7580993408473766
 #: p and a1 to a5 of that approximation.
 ERF_SHARE: Final = 0.3275911
 ERF_FACTORS: Final = (0.254829592, -0.284496736, 1.421413741, -1.453152027, 1.061405429)
-#: Examples, steps and channels.
-SERIES_RANK: Final = 3
 PRODUCTS: Final = {"BatchMatMulV2", "BatchMatMulV3", "Reshape", "Einsum"}
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
-    "BiasAdd": _add_bias,
+    BIAS_OF_STEPS: _add_bias,
     "Relu": _relu,
     "ReluGrad": _relu_gradient,
     "Selu": _selu,

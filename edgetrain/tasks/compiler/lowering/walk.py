@@ -36,7 +36,6 @@ from edgetrain.tasks.compiler.lowering.settings import (
 from edgetrain.tasks.compiler.lowering.strided import StridedConvBlock
 from edgetrain.tasks.compiler.lowering.upsampling import UpsampleBlock
 from edgetrain.tasks.compiler.lowering.winograd import WinogradConvBlock, is_worth_it
-from edgetrain.tasks.kinds import name_loss
 
 SUPPORTED: Final = "Dense, Conv2D, MaxPooling2D, UpSampling2D, Add, Flatten, ReLU, Rescaling"
 RANK_OF_IMAGE: Final = 3
@@ -71,7 +70,7 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
     if not any(isinstance(block, DenseBlock | FlattenDenseBlock) for block in last):
         raise refused(layers_in_order(model)[-1], "the model must end in a Dense layer, which gives logits")
     if loss not in FAST_LOSSES:
-        raise NoFastForm(f"{name_loss(loss)} has no optimised implementation")
+        raise NoFastForm("its loss has no optimised implementation")
     return Network(parts, FAST_LOSSES[loss])
 
 

@@ -34,7 +34,7 @@ from edgetrain.tasks.keras_internals import (
     set_keras_mask,
     unpack_singleton,
 )
-from edgetrain.tasks.kinds import name_loss
+from edgetrain.tasks.kinds import OWN
 
 #: Layers and operations that are planned only in recurrent networks. For others, a plan would change `task.json`, and with it the hash
 #: that sites have approved.
@@ -48,7 +48,7 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
         NoPlan: the engine in C cannot train the model.
     """
     if spec.loss not in LOSSES:
-        raise NoPlan(name_loss(spec.loss))
+        raise NoPlan("it has a loss that the engine lacks" if spec.loss == OWN else f"the loss {spec.loss}")
     modes = fixed_modes(model)
     steps, in_inference = (
         _Walk(spec, variables, modes, training=training).through(model) for training in (True, False)

@@ -3,6 +3,7 @@ import codecs
 import pytest
 
 from edgetrain.common.text.decoding import decode, open_utf8
+from edgetrain.common.text.figures import name_metric
 from edgetrain.errors import DataFileInvalid
 
 TEXT = "größe;label\n1;klein\n"
@@ -58,3 +59,16 @@ def test_a_recoded_stream_has_every_method_of_one(tmp_path):
         buffer = bytearray(3)
         assert (opened.readinto(buffer), bytes(buffer)) == (3, TEXT.encode()[:3])
         assert opened.readline() + opened.read() == TEXT.encode()[3:]
+
+
+@pytest.mark.parametrize(
+    ("metric", "words"),
+    [
+        ("false_negatives", "number of false negatives"),
+        ("acc_share", "accuracy"),
+        ("priority_binary_accuracy_share", "priority binary accuracy"),
+        ("near_share", "near share"),
+    ],
+)
+def test_a_metric_is_named_as_the_subject_of_a_sentence(metric, words):
+    assert name_metric(metric) == words

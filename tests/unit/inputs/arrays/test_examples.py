@@ -64,7 +64,7 @@ def test_labels_in_any_form(y):
     ("y", "message"),
     [
         (Y + 1, r"sample 0 has label 3: expected 0 to 2 \(classes are numbered from 0\)"),
-        (Y * 0.5, r"sample 2 has label 0.5: expected 0 to 2"),
+        (Y * 0.5, r"sample 2 has label 0.5: expected a whole number; labels between 0 and 1 need kind = .regression."),
         (np.array(["storm", "fog", "calm", "calm"]), "sample 1 has label 'fog': expected one of calm, windy, storm"),
         (ONE_HOT[:, :2], r"y has the shape \[4, 2\]: expected one class for each sample, or 3 columns"),
         (ONE_HOT * 2, r"sample 0: y is \[0, 0, 2\]: expected a single 1 among zeros"),
