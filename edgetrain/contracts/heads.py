@@ -47,6 +47,11 @@ class Head(Contract):
         return self.kind == "classification" and self.shape[-1] > 1
 
 
+def are_alike(kind: str, heads: Sequence[Head]) -> bool:
+    """Return whether the heads of a task of this kind can also be measured together: all are learned, and all are numbers or all binary."""
+    return all(head.has_loss and (kind == "multilabel" or head.kind == "regression") for head in heads)
+
+
 def locate_heads(heads: Sequence[Head]) -> Iterator[tuple[Head, slice]]:
     """Yield each head with its place in a row of outputs or labels."""
     begin = 0

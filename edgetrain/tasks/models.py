@@ -59,8 +59,9 @@ def adapt_to_examples(model: Any, x: TensorSpec, kind: Kind = "regression") -> A
                 f"model {model.name!r} has {len(model.outputs)} outputs, which a task of the kind {kind} cannot have: expected one, or "
                 'kind = "regression" with a loss function that takes the numbers of all outputs in a row'
             )
-        rows = [layers.Flatten()(output) for output in model.outputs]
-        model = Model(model.inputs[0], layers.Concatenate()(rows), name=model.name)
+        # Keras's default names may be those of the model's own layers.
+        rows = [layers.Flatten(name=f"flattened_output_{at}")(output) for at, output in enumerate(model.outputs)]
+        model = Model(model.inputs[0], layers.Concatenate(name="joined_outputs")(rows), name=model.name)
     return model
 
 

@@ -63,6 +63,11 @@ def partition(
         }
     count = count_examples(x)
     if (heads := list_head_labels(y, count)) and (isinstance(y, Mapping) or len(y) != count):
+        for name, labels in heads.items():
+            if (own_count := count_examples(labels)) != count:
+                raise UsageError(
+                    f"x has {count} examples, and y[{name!r}] {own_count}: expected a label for each example"
+                )
         divide = partial(partition, y=next(iter(heads.values())), clients=clients, method=method)
         divide = partial(divide, alpha=alpha, shards_per_client=shards_per_client, seed=seed)
         by_head = {name: divide(labels) for name, labels in heads.items()}

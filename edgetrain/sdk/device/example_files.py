@@ -184,6 +184,10 @@ def _convert_array(
     takes_images = predictor is not None and predictor.interface.takes == "pictures"
     if present == "images" or (present is None and takes_images):
         return _sort_into_classes([*x] if x.ndim == 4 else [x], labels, predictor)
+    if predictor is None and isinstance(labels, Mapping):
+        raise InputInvalid(
+            "no version has arrived yet, so the model's heads are unknown: put their labels into one row"
+        )
     if predictor is not None and predictor.interface.heads and isinstance(labels, Mapping | list | tuple):
         labels = _join_head_labels(x, labels, predictor)
     y = convert_labels("the labels", labels)

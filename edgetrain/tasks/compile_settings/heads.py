@@ -5,11 +5,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from edgetrain.contracts import METRICS, Kind
-from edgetrain.contracts.heads import TOTAL_LOSS, Head, HeadKind, locate_heads
+from edgetrain.contracts.heads import TOTAL_LOSS, Head, HeadKind, are_alike, locate_heads
 from edgetrain.contracts.metrics import MAE
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compile_settings.outputs import HeadMetric, Outputs, WeightedSum
+from edgetrain.tasks.kinds import METRICS_OF_KIND
 from edgetrain.tasks.model_shapes import name_numbers
 
 #: The metric of a head that was compiled without any.
@@ -96,7 +97,8 @@ def complete_head_metrics(
 ) -> dict[str, Any]:
     """Return the `metrics` of a task with heads, their functions, and the heads with theirs.
 
-    The total loss comes first, because no single head can say whether the model is better. A head without metrics gets a usual one.
+    The total loss comes first, because no single head can say whether the model is better. A head without metrics gets a usual one, and
+    heads that are alike also the usual ones for all together.
     """
     metrics = {TOTAL_LOSS: task.loss, **compiled}
     measured = {one.output for one in compiled.values() if one is not None}
@@ -104,6 +106,8 @@ def complete_head_metrics(
         if head.has_loss and at not in measured:
             plain = DEFAULT_METRICS[head.kind]
             metrics[_name_head_metric(head, plain)] = HeadMetric(at, plain)
+    if not compiled and are_alike(task.kind, outputs.heads):
+        metrics |= dict.fromkeys(METRICS_OF_KIND[task.kind])
     heads = []
     for at, head in enumerate(task.output_heads):
         own = {name: one.name for name, one in metrics.items() if isinstance(one, HeadMetric) and one.output == at}

@@ -4,10 +4,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from math import prod
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import tensorflow as tf
-from keras import tree
+from keras import activations, tree
 
 from edgetrain.contracts import Kind
 from edgetrain.contracts.heads import Head
@@ -15,6 +15,8 @@ from edgetrain.errors import TaskInvalid
 
 Tensor = Any
 Function = Callable[[Tensor, Tensor], Tensor]
+#: The least probability that has a logarithm in float32.
+TINY: Final = 1e-37
 
 
 @dataclass(frozen=True)
@@ -120,6 +122,10 @@ class WeightedSum:
     def __call__(self, labels: Tensor, answers: Tensor) -> Tensor:
         """Return the value of each example, or of each of its steps if the model has one output."""
         truths, parts = self.outputs.truths(labels), self.outputs.split(answers)
+        for at, head in enumerate(self.outputs.heads):
+            if head.kind != "regression" and (ending := self.outputs.endings[at]) is not None:
+                # Keras's cross-entropies find the logits behind its own activations. Otherwise they clip, and lose their gradient.
+                parts[at] = activations.get(ending)(recover_logits(parts[at], ending))
         values = [
             term.weight * _of_each(term.function, truths[term.output], parts[term.output]) for term in self._terms
         ]
@@ -131,6 +137,12 @@ class WeightedSum:
 def one_hot(labels: Tensor, classes: int) -> Tensor:
     """Return a column for each class, with operators that XNNPACK has."""
     return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - tf.constant([float(number) for number in range(classes)])))
+
+
+def recover_logits(probabilities: Tensor, ending: str) -> Tensor:
+    """Return logits whose `softmax` or `sigmoid` gives these probabilities."""
+    logits = tf.math.log(tf.maximum(probabilities, TINY))
+    return logits if ending == "softmax" else logits - tf.math.log(tf.maximum(1 - probabilities, TINY))
 
 
 def _number_classes(flags: Tensor) -> Tensor:

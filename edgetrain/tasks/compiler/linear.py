@@ -30,6 +30,10 @@ def add_linear(task: Task, spec: TaskSpec, head: Any) -> tuple[TaskSpec, list[st
     Raises:
         TaskInvalid: the head is not one linear layer, or the task has settings without an effect.
     """
+    if spec.heads:
+        raise TaskInvalid(
+            f"task {spec.task!r}: Linear solves one output, and the model has {len(spec.heads)}: remove `learner`"
+        )
     settings = complete_settings(cast("Linear", task.learner), find_settings(spec))
     if is_relative := _gives_relative_forecast(spec, head):
         settings = RescaledLinear(**dict(settings), is_relative=True)

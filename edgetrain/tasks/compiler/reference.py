@@ -17,6 +17,7 @@ from keras import tree
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import TaskSpec
 from edgetrain.tasks.compile_settings.losses import CompiledLoss
+from edgetrain.tasks.compile_settings.outputs import recover_logits
 from edgetrain.tasks.compiler.differentiating.noise import constant_noise
 from edgetrain.tasks.compiler.examples import centred_uniform
 from edgetrain.tasks.compiler.keras_loops import KerasLoops
@@ -35,8 +36,6 @@ from edgetrain.tasks.models import restore_activations_temporarily, split_into_i
 Tensor = Any
 #: Methods of a model that a subclass may change, and that programs do not call.
 METHODS: Final = ("train_step", "compute_loss", "predict_step")
-#: The least probability that has a logarithm in float32.
-TINY: Final = 1e-37
 
 
 @dataclass(frozen=True)
@@ -171,8 +170,7 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
             return output
         if (known := logits_of(output)) is not None:
             return known
-        others = 1.0 if self._loss.ending == "softmax" else tf.maximum(1 - output, TINY)
-        return tf.math.log(tf.maximum(output, TINY)) - tf.math.log(others)
+        return recover_logits(output, self._loss.ending)
 
 
 def join_outputs(outputs: Any) -> Tensor:

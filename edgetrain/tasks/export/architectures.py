@@ -8,6 +8,7 @@ import json
 import re
 import zipfile
 from collections.abc import Iterator
+from inspect import isfunction
 from pathlib import Path
 from typing import Any, Final
 
@@ -146,11 +147,14 @@ def _drop_compile_settings(config: Any) -> Any:
 
 
 def _refuse_own_layers(model: Any) -> None:
-    """Raise `NeedsCode` for a layer of the user's own, before Keras asks it for a description or stores its bytecode."""
+    """Raise `NeedsCode` for a layer or an activation of the user's own, before Keras asks it for a description or stores its bytecode."""
     kinds = dict.fromkeys(map(type, layers_within(model)))
     own = [one.__name__ for one in kinds if not one.__module__.startswith("keras.") or one.__name__ in REFUSED_CLASSES]
+    for layer in layers_within(model):
+        activations = (value for name, value in vars(layer).items() if name.endswith("activation"))
+        own += [one.__name__ for one in activations if isfunction(one) and not one.__module__.startswith("keras.")]
     if own:
-        raise NeedsCode(f"its model has {listed(own)}")
+        raise NeedsCode(f"its model has {listed([*dict.fromkeys(own)])}")
 
 
 def _refuse_code(config: Any) -> None:

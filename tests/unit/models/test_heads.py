@@ -15,7 +15,7 @@ from edgetrain.contracts.assessment import ASSESSMENT, Assessment
 from edgetrain.contracts.heads import Head
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.datasets.tables.frames import convert_labels
-from edgetrain.errors import DataFileInvalid
+from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.protocol.features import list_program_features
 from edgetrain.inputs.arrays.head_labels import convert_given_labels, expand_class_numbers
 from edgetrain.inputs.tables.examples import Form
@@ -132,6 +132,11 @@ def test_a_partition_keeps_each_head_with_its_example(y):
         urgent, team, _ = own.values() if isinstance(own, dict) else own
         assert np.array_equal(urgent, x["row"][:, 0] > 0)
         assert np.array_equal(team, x["row"][:, 1:].argmax(1))
+
+
+def test_a_partition_names_a_head_with_too_few_labels():
+    with pytest.raises(UsageError, match=r"x has 300 examples, and y\['team'\] 5"):
+        edgetrain.partition(X, {**Y, "team": Y["team"][:5]}, clients=3)
 
 
 def test_earlier_clients_can_read_the_task_and_get_no_work():

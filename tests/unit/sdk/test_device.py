@@ -21,7 +21,8 @@ from edgetrain.clients.device.disk import Disk
 from edgetrain.clients.device.enrolling import join
 from edgetrain.clients.device.kept_apart import claim_for_training
 from edgetrain.common.reporter import Notes
-from edgetrain.contracts import LABEL_COLUMN, SiteData, TaskSpec
+from edgetrain.contracts import LABEL_COLUMN, SiteData, TaskSpec, TensorSpec
+from edgetrain.contracts.heads import Head
 from edgetrain.contracts.tasks import INPUT_KIND
 from edgetrain.errors import DeviceBusy, InputInvalid, UsageError
 from edgetrain.inputs import Sound, Windows
@@ -280,6 +281,21 @@ def test_an_added_file_stays_a_spreadsheet_or_a_programs_rows(cloud, start, data
     (file,) = device.add(typed_rows.list_records(rows))
     device.add(file.rename(file.name))
     assert_trains_on(data, rows)
+
+
+def test_labels_are_added_by_head(cloud, start, data):
+    team = Head(name="team", kind="classification", shape=(1,), labels=("a", "b"))
+    heads = (team, Head(name="hours", kind="regression", shape=(1,), labels=("hours",)))
+    spec = spec_for((2,), ("team", "hours"))
+    spec = spec.model_copy(update={"kind": "regression", "y": (TensorSpec(name="y", shape=(2,)),), "heads": heads})
+    roll_out(cloud, 1, spec)
+    device = start()
+    assert device.predict(np.array([1.0, 2.0]))["hours"].tolist() == [1.5]
+    device.add(np.array([1.0, 2.0]), {"team": "b", "hours": 7})
+    device.add(np.array([[3.0, 4.0], [5.0, 6.0]]), [np.array([0, 1]), np.array([8, 9])])
+    assert sorted(read_examples(data, spec).y["y"].tolist()) == [[0, 8], [1, 7], [1, 9]]
+    with pytest.raises(InputInvalid, match="y has team: expected labels for each of the model's outputs"):
+        device.add(np.array([1.0, 2.0]), {"team": "b"})
 
 
 def test_a_number_is_not_read_with_the_marks_of_the_tasks_tables(cloud, start, data):

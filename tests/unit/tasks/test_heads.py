@@ -71,6 +71,14 @@ def one_loss_for_all():
     return compiled(model, "binary_crossentropy"), [Y["urgent"], TAGS]
 
 
+def sure_and_wrong():
+    """The logits differ by up to 50, as with inputs that are not scaled. One layer has a name that Keras gives by default."""
+    model = build(list, a=layers.Dense(1, name="flatten"), b=layers.Dense(3, "softmax", name="team"))
+    model.get_layer("team").bias.assign([25, 0, -25])
+    keras.utils.clear_session(free_memory=False)
+    return compiled(model, ["mse", SPARSE]), [Y["hours"], Y["team"]]
+
+
 class Subclassed(Model):
     def __init__(self, **more):
         super().__init__(**more)
@@ -103,6 +111,7 @@ MIXED_METRICS = {
         (mixed_in_a_dict, ["regression", "multilabel", "classification", "classification"], MIXED_METRICS),
         (unnamed_with_steps, ["classification", "classification"], {}),
         (one_loss_for_all, ["classification", "multilabel"], {}),
+        (sure_and_wrong, ["regression", "classification"], {}),
         (subclassed, ["regression", "classification"], {}),
     ],
 )
@@ -127,7 +136,7 @@ def test_the_first_step_the_metrics_and_the_outputs_are_those_of_keras(make, kin
     measured = evaluate(program, trained, X, {"y": y})
     theirs = model.evaluate(X, given, batch_size=len(X), verbose=0, return_dict=True)
     for own, other in {"loss": "loss", "total_loss": "loss", **names}.items():
-        assert measured[own] == pytest.approx(theirs[other], abs=2e-3 if "auc" in own else 1e-5), own
+        assert measured[own] == pytest.approx(theirs[other], rel=1e-5, abs=2e-3 if "auc" in own else 1e-5), own
     if make is mixed_in_a_dict:
         write_keras_file(path := tmp_path / "model.keras", ours, spec, None)
         assert keras.models.load_model(path).output.keys() == given.keys()
@@ -144,6 +153,10 @@ def test_classes_are_named_by_head_or_by_column():
     assert by_head.labels == ("hours", "team_a", "team_b", "team_c")
     assert by_head.output_heads[1].labels == by_column.output_heads[1].labels == ("a", "b", "c")
     assert by_head.metrics == ("total_loss", "hours_mean_absolute_error", "team_accuracy_share")
+
+
+def test_heads_of_one_kind_keep_the_metrics_of_all_together():
+    assert task_of_model(two_heads(("mse", "mse")), "mine").metrics[-2:] == ("mean_absolute_error", "r2_score")
 
 
 def test_a_head_without_a_loss_needs_no_labels():

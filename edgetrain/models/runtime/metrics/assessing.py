@@ -24,6 +24,7 @@ from edgetrain.contracts.assessment import (
     WorstExample,
 )
 from edgetrain.contracts.columns import has_dates
+from edgetrain.contracts.heads import are_alike
 from edgetrain.contracts.metrics import ACCURACIES, MAE, RMSE, main_metric
 from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.inputs.declarations import find_encoding_settings, is_forecast
@@ -96,9 +97,7 @@ def assess_answers(
         whole = assess_metrics(spec, metrics, len(labels), clients).model_copy(
             update={"clients": len({*clients}) or None}
         )
-        if (
-            all(head.kind == "regression" for head in spec.heads) or spec.kind == "multilabel"
-        ):  # one row of the same kind
+        if are_alike(spec.kind, spec.heads):
             whole = assess_answers(
                 spec.model_copy(update={"heads": ()}), metrics, labels, answers, counted, clients, owners, x
             )
