@@ -129,7 +129,8 @@ def _copied(layer: Any) -> Any:
 
 def _copy_without_config(layer: Any) -> Any:
     """Return a new layer of the same class with copies of its own attributes. Its `__init__` and `build` do not run."""
-    twin = type(layer).__new__(type(layer))
+    kind: Any = type(layer)
+    twin = kind.__new__(kind)
     base = keras.Model if isinstance(layer, keras.Model) else keras.Layer
     base.__init__(twin, name=layer.name, dtype=layer.dtype_policy, autocast=layer.autocast)
     _copy_attributes(layer, twin, skipped={*vars(twin), *_list_training_attributes()})

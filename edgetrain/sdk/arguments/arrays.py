@@ -35,6 +35,7 @@ def is_pooled(given: Given) -> bool:
 def _divide(given: Given) -> Mapping[str, Any]:
     """Return the data of each client by its name; data without owners are divided."""
     data, owner = given.data, given.options.client_column
+    _refuse_tf_data("data", data)
     if is_pooled(given):
         x, y, *weights = convert_to_pair("data", data, given)
         arguments: dict[str, Any] = {
@@ -61,6 +62,15 @@ def _divide(given: Given) -> Mapping[str, Any]:
     raise UsageError(
         f"data is {type(data).__name__}: expected {RIGHT_DATA}, one (x, y) or DataFrame to divide, or a folder"
     )
+
+
+def _refuse_tf_data(where: str, data: Any) -> None:
+    """Raise `UsageError` for a `tf.data.Dataset`, with the way to its arrays."""
+    if hasattr(data, "element_spec"):
+        raise UsageError(
+            f"{where} is a tf.data.Dataset, and clients shuffle and batch their examples themselves: expected arrays (x, y). For a "
+            "finite data set of batches: x, y = map(numpy.concatenate, zip(*dataset.as_numpy_iterator()))"
+        )
 
 
 def name_parts(data: Any) -> dict[str, Any]:
@@ -101,6 +111,7 @@ def convert_to_pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
         return *split_frame(
             where, part.drop(columns=owners + weights), given.label_columns or given.options.label_column or "label"
         ), *(part[name] for name in weights)
+    _refuse_tf_data(where, part)
     if not is_pair(part):
         raise UsageError(
             f"{where} is {type(part).__name__}: expected (x, y) with arrays, or a DataFrame, as in {RIGHT_DATA}, test=(x, y)"

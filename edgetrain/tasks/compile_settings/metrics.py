@@ -190,7 +190,7 @@ def _function_of(metric: Any) -> Any:
     return lambda truth, answers: function(truth, answers, **arguments)
 
 
-def _compare_with_likeliest(accuracy: Any, ending: str, truth: Any, answers: Any) -> Any:
+def _compare_with_likeliest(accuracy: Any, ending: str | None, truth: Any, answers: Any) -> Any:
     """Return an accuracy for labels between 0 and 1, each of which stands for its likeliest class."""
     if ending == "sigmoid":
         return accuracy(tf.cast(truth > 1 / 2, tf.float32), answers)

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 from importlib.metadata import EntryPoint, EntryPoints, entry_points
+from numbers import Integral
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
@@ -64,6 +65,7 @@ ATTRIBUTES: Final[Mapping[str, tuple[Callable[[Any], bool], str]]] = {
     ),
     "learner": (lambda value: isinstance(value, LearnerSettings | None), "edgetrain.Linear(), or None"),
     "preprocessing": (lambda value: isinstance(value, Mapping), "a dict"),
+    "program_batch": (lambda value: isinstance(value, Integral) and int(value) >= 1, "a whole number from 1"),
     "average_boxes": (lambda value: isinstance(value, bool), "True or False"),
 }
 
