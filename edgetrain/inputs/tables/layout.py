@@ -13,7 +13,7 @@ from edgetrain.inputs.tables.columns import Category, Column, Columns, Number
 from edgetrain.inputs.tables.matching import find_columns
 
 #: The producer's name in such a model's file.
-COLUMNS_PRODUCER: Final = "edgetrain columns"
+COLUMNS_PRODUCER: Final = "edgetrain-columns"
 #: Stands for any category that a task does not know.
 UNKNOWN_TEXT: Final = "(unknown)"
 

@@ -9,6 +9,7 @@ import numpy.typing as npt
 from edgetrain.common.text.option_words import as_flag
 from edgetrain.datasets.tables.frames import convert_to_table, is_named
 from edgetrain.errors import UsageError
+from edgetrain.inputs.tables.columns import Columns
 from edgetrain.inputs.tables.layout import find_input_columns, split_by_column
 from edgetrain.models.inference.predictor import Predictor
 from edgetrain.sdk.arguments.data_options import attach_options
@@ -51,14 +52,18 @@ def encode_columns(
         UsageError: As for `encode`, or the model has no columns.
     """
     predictor = open_predictor(model)[0]
-    columns = predictor.spec and find_input_columns(predictor.spec)
+    columns = _find_columns(predictor)
     if columns is None:
         raise UsageError(f"task {predictor.interface.task} has no columns: expected `edgetrain.encode` for its `input`")
     return split_by_column(columns, _encode(predictor, attach_options(rows, options)))
 
 
+def _find_columns(predictor: Predictor) -> Columns | None:
+    return None if predictor.spec is None else find_input_columns(predictor.spec)
+
+
 def _encode(predictor: Predictor, data: Any) -> npt.NDArray[np.float32]:
-    columns = predictor.spec and find_input_columns(predictor.spec)
+    columns = _find_columns(predictor)
     if columns is not None and predictor.form is None and is_named(data):  # a Keras model that was given DataFrames
         return columns.encode(convert_to_table(f"the {type(data).__name__}", data), alone=True)
     encoder = predictor.encoder

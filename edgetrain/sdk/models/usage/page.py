@@ -74,7 +74,12 @@ def _describe_input(spec: TaskSpec, facts: Facts) -> Iterator[str]:
         yield from (text for kind, text in wording.FORMULAS.items() if kind in kinds)
         yield wording.GAPS
     elif (windows := facts.get("windows")) is not None:
-        yield wording.WINDOWS.format(**{**windows, "channels": _list(windows["channels"])})
+        yield wording.WINDOWS.format(
+            length=windows["length"],
+            seconds=1 / windows["rate"],
+            channels=_list(windows["channels"]),
+            hop=windows["hop"],
+        )
         if windows["has_calendar"]:
             yield wording.CALENDAR
         if windows["ahead"]:
@@ -124,7 +129,7 @@ def _describe_output(files: ModelFiles) -> Iterator[str]:
         if part.thresholds is not None:
             yield wording.THRESHOLDS.format(", ".join(map(repr, part.thresholds)))
         elif part.kind == "classification":
-            yield wording.MOST_LIKELY
+            yield wording.WITHOUT_THRESHOLDS
 
 
 def _list_shared_code(facts: Facts) -> Iterator[str]:

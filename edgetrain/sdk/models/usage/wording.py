@@ -70,7 +70,7 @@ are gaps, too, except among categories that are words. A known category wins ove
 """
 
 WINDOWS: Final = """
-An example is a window of a log: {length} consecutive readings, oldest first, at {rate:g} readings a second. A reading has these
+An example is a window of a log: {length} consecutive readings, oldest first, one every {seconds:g} s. A reading has these
 channels, in the log's own units: {channels}. The first window begins with the first reading, and each further one {hop} later.
 """
 CALENDAR: Final = """
@@ -90,7 +90,7 @@ OTHER_INPUTS: Final = {
 }
 ARRAYS: Final = "An example is an array like those of the training data."
 
-OUTPUT: Final = "This section is about the output for such examples, which LiteRT calls `{output}`."
+OUTPUT: Final = "For such an example, the model has one output, which LiteRT calls `{output}`."
 HEADS: Final = "Keras has an output for each head. In the other files they are flattened, and follow each other."
 #: The kind of an answer, and whether the models give logits for it -> what they give.
 OUTPUTS: Final = {
@@ -109,7 +109,7 @@ OUTPUTS: Final = {
         True,
     ): "It has logits, whose softmax is each class's probability. A single logit z stands for 0 and z.",
 }
-MOST_LIKELY: Final = "The predicted class is the most likely one, and in a tie the first."
+WITHOUT_THRESHOLDS: Final = "The predicted class is the most likely one, and in a tie the first."
 THRESHOLDS: Final = """
 Their thresholds are {}. **The predicted class is the one with the largest probability / threshold**, which need not be the most likely
 one. In a tie the smaller threshold wins, and then the first class.

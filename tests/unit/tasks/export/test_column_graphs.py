@@ -223,7 +223,9 @@ def test_categories_that_are_the_same_number_keep_their_own_spellings():
 
 def test_a_data_frame_is_encoded_as_for_a_prediction(tmp_path):
     rows = pd.DataFrame({"Shop": ["b ", "Not Asked", None, "c"], "other": 0, "age": [1.5, -999, np.nan, 3]})
-    columns = Columns(Number("age", 2, gaps=True), Category("shop", ["a", "b"], gaps=True), missing=["-999", "not asked"])
+    columns = Columns(
+        Number("age", 2, gaps=True), Category("shop", ["a", "b"], gaps=True), missing=["-999", "not asked"]
+    )
     wanted = [[1.5, 0, 0, 1, 0], [2, 1, 0, 0, 1], [2, 1, 0, 0, 1], [3, 0, 0, 0, 0]]
     assert columns.encode(rows).tolist() == wanted
     with pytest.raises(DataFileInvalid, match="the rows are dict: expected a DataFrame"):
