@@ -423,5 +423,5 @@ def _load_changed_trainer(spec: TaskSpec, file: Path | None, exported: Path | Ex
 def _deliver_task_files(folder: Path, spec: TaskSpec) -> Delivery:
     """Return the files that a trainer names, from the simulation that has published the version in `folder`."""
     buckets = (folder / BUCKET, *folder.parents)
-    bucket = next((one for one in buckets if (one / keys.PROGRAMS_PREFIX).is_dir()), None)
+    bucket = next((one for one in buckets if (one / keys.programs_prefix(spec.task)).is_dir()), None)
     return NO_FILES if bucket is None else delivery_from(FolderStore(bucket), spec.task)

@@ -159,7 +159,7 @@ def _export_with_trainer(
     if wanted.name == "keras":
         raise UsageError(without_keras(name))
     if wanted.columns:
-        raise UsageError(f"task {name} has its own trainer, whose export decides the inputs: leave --columns out")
+        raise UsageError(f"task {name} has its own trainer, whose export decides the inputs: --columns cannot be used")
     if trainer is not None:
         return trainer.stage(model.weights, model.folder, folder, needs_onnx=wanted.name == "onnx")
     if wanted.name == "onnx" and not (model.folder / keys.ONNX_SPEC_FILE).is_file():

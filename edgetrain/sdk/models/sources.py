@@ -27,10 +27,12 @@ from edgetrain.sdk.models.saved_files import (
     find_own_files,
     find_version_folder,
     read_record_of,
+    read_task_of,
 )
 from edgetrain.sdk.models.saving import Format, ModelSource, save_model
 from edgetrain.sdk.models.staged_models import StagedModel
 from edgetrain.storage.base import ObjectStore, parse_record
+from edgetrain.tasks.registry import task_names
 
 if TYPE_CHECKING:
     from edgetrain.sdk.cloud.federation import Federation
@@ -122,6 +124,9 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
     """
     version = find_version_folder(folder)
     task = None if typed is None else partial(session.task, typed)
+    name = read_task_of(version)
+    if task is None and name in task_names() and not (version / keys.ARCHITECTURE_FILE).is_file():
+        task = partial(session.task, name)  # an installed task needs no file
     trainer = None
     if typed is not None and (version / keys.TRAINER_FILE).is_file():
         trainer = open_saved_exporter(session, StagedModel(version, None, session.reporter.note), folder, typed)

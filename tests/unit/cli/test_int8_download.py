@@ -142,3 +142,14 @@ def test_a_device_runs_the_folder_in_place_of_the_roll_out(edgetrain_, cloud, tm
     test = json.loads((file := tmp_path / "small" / keys.SELF_TEST_FILE).read_text())
     file.write_text(json.dumps(test | {"answer": [-number for number in test["answer"]]}))
     assert "the self-test failed" in edgetrain_(*words, "--model", "small").sentence
+
+
+def test_a_saved_detector_gets_a_folder_next_to_it(edgetrain_, federation, tmp_path):
+    publish(federation.models, dataset_id="at-sites")
+    edgetrain_("models", "download", "squares", "--out", "kept")
+    before = (tmp_path / "kept" / keys.MODEL_FILE).read_bytes()
+    assert "a saved model has no images" in edgetrain_("models", "download", "kept", "--format", "int8").sentence
+    done = edgetrain.export("kept", format="int8", pictures=with_splits(tmp_path / "own"), progress=False)
+    assert (done.folder, done.int8.metrics["ap50"]) == (str(tmp_path / "kept-int8"), 1)
+    assert [one.label for one in edgetrain.LocalDetector("kept-int8").detect("own/test/21.png")] == ["green"]
+    assert (tmp_path / "kept" / keys.MODEL_FILE).read_bytes() == before

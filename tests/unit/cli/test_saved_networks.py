@@ -87,7 +87,14 @@ def test_a_folder_of_an_earlier_release_names_its_remedy_or_uses_its_keras_file(
     np.testing.assert_allclose(loaded(X), result.predict(X).values, atol=1e-5)
 
 
-@pytest.mark.parametrize(("layer", "name"), [(Doubled, "Doubled"), (lambda: layers.Lambda(lambda x: x), "Lambda")])
+@pytest.mark.parametrize(
+    ("layer", "name"),
+    [
+        (Doubled, "Doubled"),
+        (lambda: layers.Lambda(lambda x: x), "Lambda"),
+        (lambda: layers.Dense(2, lambda x: x), "<lambda>"),
+    ],
+)
 def test_own_code_is_not_stored_and_is_refused_by_name(result, layer, name):
     model = keras.Sequential([keras.Input((4,)), layer(), layers.Dense(2)])
     spec = result._spec.model_copy(update={"weights": architectures.weight_specs(model)})
