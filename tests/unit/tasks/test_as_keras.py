@@ -231,7 +231,7 @@ def _forgetful():
         (lambda: compiled(dense(layers.Dense(1)), losses.Huber(reduction="sum")), "Huber has reduction='sum'"),
         (
             lambda: compiled(dense(layers.Dense(1, "sigmoid")), "bce", metrics=[metrics.Recall(0.1)]),
-            r"metric recall\w* \(Recall\)",
+            r"Recall\(thresholds=0.1\), and all metrics count the same predictions",
         ),
         (lambda: compiled(dense(layers.Dense(2)), lambda y, z: y - z), "expected kind ="),
     ],

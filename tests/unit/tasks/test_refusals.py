@@ -201,7 +201,7 @@ def test_a_model_that_grew_layer_by_layer_is_one_row():
 def test_a_model_answers_with_a_number_for_each_label(size):
     task = type("Two", (OwnTask,), {"labels": ("well", "ill")})()
     model = Sequential([Input((4,)), layers.Dense(size, name=NAME)])
-    sentence = f"^layer 1, '{NAME}' .*has size {size}: expected 2, one for each label of the task \\(well, ill\\)$"
+    sentence = f"^the model's output has size {size}: expected 2, one for each label of the task \\(well, ill\\)$"
     with pytest.raises(LayerNotSupported, match=sentence):
         check_answer(model, task_spec(task, "net", ()))
 
