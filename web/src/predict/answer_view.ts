@@ -47,8 +47,8 @@ export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
   const { labels, objects, values } = answer;
   const [first = []] = values;
   if (task.kind === "regression") {
-    const steps = values.length > 1 ? `in ${counted(values.length, "step")}` : "";
-    return [figures(labels.map((label, at) => [label, describeNumber(answer, at), steps]))];
+    const extent = values.length > 1 ? `in ${counted(values.length, "step")}` : "";
+    return [figures(labels.map((label, at) => [label, describeNumber(answer, at), extent]))];
   }
   const verdict = make("p", { className: "verdict" }, summary(task, answer));
   if (task.kind === "detection") {
