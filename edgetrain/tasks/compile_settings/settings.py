@@ -67,7 +67,7 @@ def loss_attributes(compiled: CompiledLoss) -> dict[str, Any]:
 
 
 def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
-    """Return a task that is a class with the settings of one of its models. Its kind and its first metrics stay.
+    """Return a task that is a class with the settings of one of its models. Its kind and its metrics stay.
 
     Raises:
         TaskInvalid: a setting is not supported, or the loss is for another kind of task.
@@ -85,6 +85,7 @@ def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
             named = apply_labels(outputs.heads, task.labels, name_numbers(outputs.names, outputs.shapes))
             task = task.changed(output_heads=named.get("output_heads", outputs.heads))
     attributes = compiled_attributes(type(task), model, outputs, ending, stated)
-    return task.changed(
-        **{**attributes, "metrics": tuple(dict.fromkeys((*task.metrics, *attributes.get("metrics", ()))))}
-    )
+    added = attributes.get("metrics", ())
+    # With heads, the total loss has to be the score.
+    metrics = (*added, *task.metrics) if outputs.heads else (*task.metrics, *added)
+    return task.changed(**{**attributes, "metrics": tuple(dict.fromkeys(metrics))})

@@ -6,10 +6,13 @@ import pytest
 from keras import Input, Model, layers, losses, metrics
 
 from edgetrain import keys
+from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated.weights import decode
 from edgetrain.models.runtime.metrics.evaluation import evaluate
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compile_settings.settings import with_compiled
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.examples import checked_examples, convert_task_labels
 from edgetrain.tasks.export.architectures import load_keras_file
@@ -157,6 +160,15 @@ def test_classes_are_named_by_head_or_by_column():
 
 def test_heads_of_one_kind_keep_the_metrics_of_all_together():
     assert task_of_model(two_heads(("mse", "mse")), "mine").metrics[-2:] == ("mean_absolute_error", "r2_score")
+
+
+def test_a_task_that_is_a_class_gets_heads_and_their_score():
+    class Tickets(Task):
+        x, labels, kind = TensorSpec(name="x", shape=(4,)), ("hours", "a", "b", "c"), "regression"
+        client, models, load = ClientSettings(), None, None
+
+    task = with_compiled(Tickets(), two_heads(), None)
+    assert (task.metrics[0], task.output_heads[1].labels) == ("total_loss", ("a", "b", "c"))
 
 
 def test_a_head_without_a_loss_needs_no_labels():
