@@ -35,8 +35,8 @@ from edgetrain.models.runtime.native.trees import NativeKernels
 from edgetrain.sdk.tasks.proposals import open_or_generate_task
 from edgetrain.tasks.compiler.specs import task_spec
 
-#: No setting was chosen on these.
-TEST_TABLES: Final = ("houses", "voices", "wisdm")
+#: The tables that are shown round by round.
+SHOWN_TABLES: Final = ("houses", "voices", "wisdm")
 SHOWN_ROUNDS: Final = (2, 5, 10, 60)
 MISSING: Final = 0.3
 COLUMNS: Final = 20
@@ -69,8 +69,8 @@ class Split:
 
 
 def make_learner(spec: TaskSpec) -> TreesLearner:
-    """Return trees with the default settings."""
-    learner = TreesLearner(spec, {})
+    """Return trees with the settings of a generated task."""
+    learner = TreesLearner(spec, {"version": 2})
     learner.kernels = NativeKernels
     return learner
 
@@ -118,7 +118,7 @@ def compare_clients(folder: Path, splits: int, leads: list[float]) -> Table:
     shown = Table(
         "trees-clients", "table", *rounds, "lead over scikit-learn", "30 % missing", "bytes as pooled", "update"
     )
-    for name in TEST_TABLES:
+    for name in SHOWN_TABLES:
         table, rows, is_same = REAL_CLIENTS[name], list[list[float]](), False
         for seed in range(splits):
             split = read_split(folder, table, seed)
@@ -148,7 +148,7 @@ def compare_tables(folder: Path, splits: int, leads: list[float]) -> Table:
     """Measure the other public tables, and add their leads to `leads`."""
     shown = Table("trees-tables", "table", "Edgetrain", "scikit-learn", "lead")
     for name, table in (TABLES | REAL_CLIENTS).items():
-        if name in TEST_TABLES:
+        if name in SHOWN_TABLES:
             continue
         rows = []
         for seed in range(splits):

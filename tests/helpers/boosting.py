@@ -16,10 +16,8 @@ from edgetrain.models.runtime.native.trees import NativeKernels
 MIXED = Columns(Number("size"), Number("age", 0.5, gaps=True), Category("shop", [*"abcdef"], gaps=True))
 
 
-def make_learner(
-    columns: Columns | int, kind: str = "regression", labels: int = 1, class_weight: Any = None, **settings: Any
-) -> TreesLearner:
-    spec = TaskSpec(
+def make_spec(columns: Columns | int, kind: str = "regression", labels: int = 1, class_weight: Any = None) -> TaskSpec:
+    return TaskSpec(
         task="table",
         title="Table",
         model="trees",
@@ -34,7 +32,12 @@ def make_learner(
         kind=kind,
         class_weight=class_weight,
     )
-    learner = TreesLearner(spec, {"depth": 4} | settings)
+
+
+def make_learner(
+    columns: Columns | int, kind: str = "regression", labels: int = 1, class_weight: Any = None, **settings: Any
+) -> TreesLearner:
+    learner = TreesLearner(make_spec(columns, kind, labels, class_weight), {"depth": 4} | settings)
     learner.kernels = NativeKernels
     return learner
 

@@ -16,7 +16,7 @@ ROWS = pd.DataFrame({"size": RNG.normal(50, 10, 400), "soil": RNG.choice(["clay"
 ROWS["label"] = np.where((ROWS["size"] > 50) | (ROWS["soil"] == "loam"), "good", "poor")
 ROWS.loc[::17, "size"] = np.nan
 TRAIN, TEST = ROWS[:300], ROWS[300:]
-GIVEN = {"rounds": 3, "seed": 7}
+GIVEN = {"rounds": 4, "seed": 7}
 
 
 def test_trees_do_not_depend_on_clients_masks_or_interruptions(player, tmp_path, monkeypatch):
@@ -40,11 +40,11 @@ def test_trees_do_not_depend_on_clients_masks_or_interruptions(player, tmp_path,
     assert [bool(one.run.rounds[0].number_format.masked_bytes) for one in (plain, masked)] == [False, True]
     assert plain.run.model.sha256 == masked.run.model.sha256 == simulated.run.model.sha256
     assert np.array_equal(masked.predict(TEST).values, simulated.predict(TEST).values)
-    assert "trees, 3 rounds of 3" in masked.report
+    assert "trees, 4 rounds of 4" in masked.report
     runs, run_id = player.federation.runs, masked.run.run_id
     sent = sum(runs.find(update.key).size for one in masked.run.rounds for update in one.updates)
     assert planned.update_bytes == pytest.approx(sent, rel=0.1)
-    assert [one.recomputed for one in deployment.verify(run_id).rounds] == [True] * 3
+    assert [one.recomputed for one in deployment.verify(run_id).rounds] == [True] * 4
 
     changed, key = MemoryStore(), keys.global_model(run_id, 2)
     changed.put(key, runs.get(key)[:-4] + b"fake")

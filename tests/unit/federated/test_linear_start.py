@@ -5,13 +5,17 @@ import hashlib
 import numpy as np
 import pytest
 
+from edgetrain.contracts.learners import Trees
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.learners.base import WORK, Step
 from edgetrain.federated.learners.linear.algebra import invert
+from edgetrain.federated.learners.registry import add_learner
 from edgetrain.federated.learners.trees.kernels import Kernels
 from edgetrain.federated.learners.trees.linear_part import NUMBER
 from edgetrain.inputs.tables.columns import Category, Columns, Number
-from tests.helpers.boosting import MIXED, join_bytes, make_batch, make_learner, make_mixed_rows, train
+from edgetrain.models.runtime.alone import train_alone
+from edgetrain.models.runtime.learners import StandaloneProgram
+from tests.helpers.boosting import MIXED, join_bytes, make_batch, make_learner, make_mixed_rows, make_spec, train
 
 KINDS = [("regression", 2), ("classification", 2), ("classification", 9), ("multilabel", 1)]
 NEW = {"version": 2, "depth": 10}
@@ -98,6 +102,15 @@ def test_trees_that_still_split_have_not_finished():
     assert model["linear_code"].size == 1, "a line explains far less than the first trees, and is dropped"
 
 
+def test_training_alone_ends_when_the_trees_have_finished():
+    x = np.random.default_rng(0).normal(size=(300, 3)).astype(np.float32)
+    program = StandaloneProgram(add_learner(make_spec(2), Trees(version=2)))
+    first, y = program.learner.make_initial_model(), {"y": x[:, :1] + x[:, 2:]}
+    model, done = train_alone(program, first, x[:, :2], y, program.spec.client, 60, seed=0, client="a")
+    assert done == 60, "a site would otherwise report that its time has run out"
+    assert len(model["roots"]) < 40
+
+
 @pytest.mark.parametrize(("offset", "scale"), [(0, 1), (0, 1e-25), (1e9, 1e4), (0, 1e25)])
 def test_inputs_far_outside_the_range_get_the_answer_at_its_end(offset, scale):
     x = np.random.default_rng(0).normal(size=(1000, 1))
@@ -130,6 +143,19 @@ def test_a_wide_table_has_terms_for_its_most_frequent_categories():
     assert 8 * learner.sums < 10**6
     assert len(model[WORK + "linear_code"]) == 400
     assert {*range(501, 601)} < {*model[WORK + "linear_code"]}
+
+
+def test_too_few_sums_for_a_linear_part_still_give_trees():
+    x, y, _ = make_mixed_rows(200, labels=30)
+    learner = make_learner(MIXED, labels=30, version=2, depth=1, sums=26_100)
+    model = train(learner, [make_batch(x, y)], 2)
+    assert not model["linear_weight"].any()
+    assert model["gain"].any()
+
+
+def test_a_base_version_without_a_split_still_gets_a_linear_part():
+    learner, clients = make_learner(MIXED, version=2), [make_batch(*make_mixed_rows(200))]
+    assert train(learner, clients, 2, train(learner, clients, 1))["linear_weight"].any()
 
 
 @pytest.mark.parametrize("version", [1, 2])

@@ -54,15 +54,14 @@ class Forest:
     subsets: Array
     value: Float32
     gain: Float32
-    linear: LinearPart | None = None
+    linear: LinearPart | None
 
     @classmethod
     def make_empty(cls, features: Sequence[Feature], outputs: int) -> Self:
         """Return a forest of one leaf, whose scores are 0."""
         sizes = {"K": outputs, "C": _count_codes(features)}
-        forest = cls(
-            **{name: np.zeros([sizes.get(axis, 1) for axis in axes], kind) for name, (kind, axes) in LAYOUT.items()}
-        )
+        zeros = {name: np.zeros([sizes.get(axis, 1) for axis in axes], kind) for name, (kind, axes) in LAYOUT.items()}
+        forest = cls(**zeros, linear=None)
         forest.threshold[:] = MAX_FLOAT
         return forest
 
@@ -73,7 +72,8 @@ class Forest:
         Raises:
             DataInvalid: the model is not a forest with these features and this number of scores.
         """
-        forest = cls(**read_tensors(model, LAYOUT, {"K": outputs, "C": _count_codes(features)}))
+        tensors = read_tensors(model, LAYOUT, {"K": outputs, "C": _count_codes(features)})
+        forest = cls(**tensors, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
         nodes, left = np.arange(len(forest.left)), forest.left
         stays = (forest.threshold == MAX_FLOAT) & (forest.missing_right == 0) & (forest.subset == 0)
         require_valid(
@@ -87,7 +87,7 @@ class Forest:
         require_valid(
             subset=bool(np.array([one.categories for one in features])[forest.feature[forest.subset > 0]].all())
         )
-        return replace(forest, linear=read_linear_part(model, linear_part.LINEAR, len(features), outputs))
+        return forest
 
     def to_tensors(self) -> dict[str, Array]:
         """Return the tensors by name."""

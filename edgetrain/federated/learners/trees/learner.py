@@ -50,7 +50,7 @@ LAYOUT: Final = {
 class TreesLearner(StandaloneLearner):
     """A run's first round finds scales and thresholds. Each further one starts a tree, and adds a level to all unfinished ones.
 
-    In version 2, a new model's `LINEAR_ROUNDS` learn its linear part instead.
+    In version 2, the `LINEAR_ROUNDS` learn the linear part instead, unless the run has begun with splits.
     """
 
     max_term, rounds = MAX_TERM, 60
@@ -76,6 +76,10 @@ class TreesLearner(StandaloneLearner):
         if self.settings.version > 1 and has_one_hessian:
             self._start = LinearStart(self.features, self.objective)
         self.sums, self._cells = self._choose_sizes(spec.task)
+        if self._start is not None:
+            _, _, rest = self._divide_sums(np.empty(self.sums, np.int64), 1)
+            if self._start.count_room(rest) < 1:  # the products of very many labels fill the sums
+                self._start = None
 
     def _choose_sizes(self, task: str) -> tuple[int, int]:
         """Return the number of sums, and the cells of a feature's grid."""
@@ -199,9 +203,10 @@ class TreesLearner(StandaloneLearner):
         forest = self.read_forest(model)
         labels, counts, rest = self._divide_sums(total, step.round)
         scales, grid, candidates = self._read_work(model, step)
+        # The plan and the terms stay in the model during each other's rounds.
         tensors = {name: one for name, one in model.items() if name.startswith(WORK) and step.round > 1}
         wanted = self._read_terms(model, step, rest)
-        is_new = step.round == 1 and not forest.deviation.any()
+        is_new = step.round == 1 and len(forest.left) == len(forest.roots)
         if step.round == 1:
             forest, scales = self.objective.start(forest, labels, rest)
         if self._start is not None and (is_new or wanted is not None):
@@ -213,18 +218,18 @@ class TreesLearner(StandaloneLearner):
         for row, at in enumerate(self._counted[: len(counts)]):
             grid[row], candidates[at] = quantiles.refine(grid[row], candidates[at], counts[row], step)
 
-        growth, new_trees = None, 1
+        has_plan = WORK + "leaves" in tensors
+        is_linear_next = WORK + LINEAR + "code" in tensors and step.round + 1 in LINEAR_ROUNDS
+        growth = None
         if step.round > 1 and wanted is None:
             growth, scales = self._grow(model, forest, scales, total, step)
-        elif WORK + "leaves" not in tensors and not (
-            WORK + LINEAR + "code" in tensors and step.round + 1 in LINEAR_ROUNDS
-        ):
+        elif not (has_plan or is_linear_next):
             evidence = FIRST_EVIDENCE if self.settings.version > 1 else None
             growth = Growth(forest, np.zeros(forest.value.shape), np.ones(self.objective.outputs), evidence)
-            new_trees = self.settings.depth
         if growth is not None:  # otherwise the trees have not begun, or their plan waits for the next round
             planner = Planner(self.settings, self.features, candidates, step._replace(round=step.round + 1))
-            forest, plan = planner.plan(growth, len(self._divide_sums(total, step.round + 1)[2]), new_trees)
+            room = len(self._divide_sums(total, step.round + 1)[2])
+            forest, plan = planner.plan(growth, room, 1 if has_plan else self.settings.depth)
             tensors |= plan.to_tensors()
             if growth.evidence is not None:
                 tensors[WORK + "evidence"] = np.array([growth.evidence], np.float32)
