@@ -617,6 +617,19 @@ export const TICKET = {
     }
    ]
   },
+  "thresholds": {
+   "anyOf": [
+    {
+     "type": "array",
+     "items": {
+      "type": "number"
+     }
+    },
+    {
+     "type": "null"
+    }
+   ]
+  },
   "ticket": {
    "type": "string"
   },
