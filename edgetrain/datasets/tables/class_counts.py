@@ -12,7 +12,7 @@ DOMINANT_CLASS_SHARE: Final = 0.9
 MIN_CLASS_ROWS: Final = 10
 #: Keras's penalties, in standard errors of the largest class's share. That is about the gradient which an input has by chance.
 RARE_L1: Final = 0.65
-RARE_L2: Final = 0.15
+RARE_L2: Final = 0.2
 #: Without rare classes, a table with at least WIDE_INPUTS inputs gets this L1 penalty besides its weight decay.
 WIDE_L1: Final = 0.18
 #: The L1 penalties hold for this many inputs, and grow with the fourth root of their number.
