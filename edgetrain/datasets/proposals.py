@@ -128,7 +128,7 @@ def task_source(
 ) -> str:
     """Return the source of a task for surveyed tables: their columns, and a network or trees.
 
-    `class_settings` are source lines in place of the proposed `thresholds` and `metrics`. `is_weighted` means that rows have sample
+    `class_settings` are source lines in place of the proposed `class_thresholds` and `metrics`. `is_weighted` means that rows have sample
     weights.
     """
     learned = survey.classes or (survey.label,)
@@ -281,7 +281,7 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
     if has_rare_classes(survey.counts):
         reasons.append(
             f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced accuracy, and a "
-            "rare class is predicted once its probability reaches about its share. For fewer false alarms, raise its `thresholds`."
+            "rare class is predicted once its probability reaches about its share. For fewer false alarms, raise its `class_thresholds`."
         )
     reasons.extend(
         f"The words of {one.name} are hashed into {one.buckets:,} inputs. More `buckets` tell more words apart, and take more memory."
@@ -308,7 +308,7 @@ def format_class_settings(survey: TableSurvey) -> str:
     thresholds = {survey.classes[number]: share for number, share in choose_thresholds(survey.counts).items()}
     return f"""\
 # The rare classes' shares. The class with the largest probability / threshold is predicted; the others share the rest of 1.
-{format_by_class("thresholds", thresholds)}
+{format_by_class("class_thresholds", thresholds)}
 metrics = ("balanced_accuracy", "accuracy")
 """
 

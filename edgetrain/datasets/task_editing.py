@@ -107,7 +107,7 @@ class TaskFile(SourceFile):
 
         All are written anew with a sum of about 1, because only their ratios decide, and those of the earlier classes have to stay.
         """
-        node = self.find_value("thresholds")
+        node = self.find_value("class_thresholds")
         earlier = thresholds_of(task)
         if not (growth.classes and earlier and isinstance(node, ast.Dict | ast.List | ast.Tuple)):
             return

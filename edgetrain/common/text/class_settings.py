@@ -1,4 +1,4 @@
-"""Read the settings that give a number for each class: `class_weight` and `thresholds`."""
+"""Read the settings that give a number for each class: `class_weight` and `class_thresholds`."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -37,25 +37,25 @@ def number_classes(setting: str, given: Any, labels: Sequence[str], expected: st
     return values
 
 
-def parse_thresholds(given: Any, labels: Sequence[str]) -> tuple[float, ...] | None:
+def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "thresholds") -> tuple[float, ...] | None:
     """Return the threshold of each class in order. The classes that are left out share the rest of 1 equally.
 
-    The result is None if all are equal: then the most likely class is predicted, as without thresholds.
+    The result is None if all are equal: then the most likely class is predicted, as without thresholds. Messages name the `setting`.
 
     Raises:
         TaskInvalid: a class or a threshold is invalid, or nothing is left for the other classes.
     """
-    stated = number_classes("thresholds", given, labels, 'probabilities by class, such as {"fails": 0.04}')
+    stated = number_classes(setting, given, labels, 'probabilities by class, such as {"fails": 0.04}')
     for number, value in stated.items():
         if not isinstance(value, Real | np.floating) or not 0 < float(value) < 1:
             raise TaskInvalid(
-                f"thresholds has {value!r} for the class {labels[number]!r}: expected a probability above 0 and below 1"
+                f"{setting} has {value!r} for the class {labels[number]!r}: expected a probability above 0 and below 1"
             )
     total = math.fsum(map(float, stated.values()))
     others = [label for number, label in enumerate(labels) if number not in stated]
     if others and round(total, THRESHOLD_DIGITS) >= 1:
         raise TaskInvalid(
-            f"thresholds add up to {total:g}, which leaves nothing for the class {others[0]!r}: "
+            f"{setting} add up to {total:g}, which leaves nothing for the class {others[0]!r}: "
             "expected a sum below 1, or a threshold for every class"
         )
     share = float(f"{(1 - total) / max(len(others), 1):.{THRESHOLD_DIGITS}g}")

@@ -70,14 +70,16 @@ def _copy_class_settings(task: Task, note: Callable[[str], None]) -> str:
     own_weights = class_weight_of(task)
     weights, thresholds = replace_class_weights(own_weights, thresholds_of(task))
     if weights != own_weights:
-        note(f"The trees get `thresholds` for the `class_weight` of {task.name}, so that their probabilities are true.")
+        note(
+            f"The trees get `class_thresholds` for the `class_weight` of {task.name}, so that their probabilities are true."
+        )
     lines = []
     if isinstance(weights, str):
         lines.append(f"class_weight = {quote_text(weights)}")
     elif weights is not None:
         lines.append(format_by_class("class_weight", dict(zip(task.labels, weights, strict=True))))
     if thresholds is not None:
-        lines.append(format_by_class("thresholds", dict(zip(task.labels, thresholds, strict=True))))
+        lines.append(format_by_class("class_thresholds", dict(zip(task.labels, thresholds, strict=True))))
     metrics = [quote_text(name) for name in task.metrics if metric_named(name)]
     if metrics and task.metrics != METRICS_OF_KIND[task.kind]:
         lines.append(format_assignment("metrics", metrics, "()"))

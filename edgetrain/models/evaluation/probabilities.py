@@ -122,4 +122,4 @@ def write_thresholds_line(found: AnswerResults) -> str:
     rare = [name for name in rarest_first if sizes[name] < RARE * max(sizes.values())] or rarest_first[:1]
     shares = {name: float(f"{sizes[name] / total:.2g}") for name in rare}
     # A backtick would end the code in the sentence.
-    return "thresholds = " + json.dumps(shares, ensure_ascii=False).replace("`", "\\x60")
+    return "class_thresholds = " + json.dumps(shares, ensure_ascii=False).replace("`", "\\x60")

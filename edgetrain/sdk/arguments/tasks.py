@@ -93,7 +93,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             labels=None if labels is None else tuple(labels),
             kind=given.kind,
             class_weight=given.class_weight,
-            thresholds=given.thresholds,
+            class_thresholds=given.thresholds,
             learner=given.learner,
             input_kind=given.input_kind,
             task_origin=origin,

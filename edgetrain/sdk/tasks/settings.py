@@ -24,15 +24,15 @@ def list_settings(task: Task) -> tuple[TaskSetting, ...]:
     stated = {name for name in ("kind", "loss", "metrics") if is_stated(type(task), name)} | client.model_fields_set
     stated |= set() if weights is None else {"class_weight"}
     if (thresholds := thresholds_of(task)) is not None:
-        values["thresholds"] = thresholds
-        stated.add("thresholds")
+        values["class_thresholds"] = thresholds
+        stated.add("class_thresholds")
     for name in ClientSettings.model_fields:
         if name not in OptimizerSettings.model_fields:
             values[name] = getattr(client, name)
         if name == "learning_rate":
             values |= client.of_optimizer
     if isinstance(task, TrainerTask):
-        shown = {"metrics", "thresholds", *settings_read(task.takes), *(["kind"] if task.labels else [])}
+        shown = {"metrics", "class_thresholds", *settings_read(task.takes), *(["kind"] if task.labels else [])}
         values = {name: value for name, value in values.items() if name in shown} | dict(client.tunable or {})
         stated |= {*task.tunable}
     if task.learner is not None:

@@ -37,7 +37,7 @@ SETTINGS: Final = (
     "metrics",
     "program_batch",
     "class_weight",
-    "thresholds",
+    "class_thresholds",
     "weighted",
     "average_boxes",
 )

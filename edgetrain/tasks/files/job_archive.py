@@ -78,7 +78,7 @@ def _saved_model(task: Task) -> dict[str, bytes]:
             # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.
             return {}
         settings = {"name": task.name, "labels": task.labels, "kind": task.kind, "class_weight": class_weight_of(task)}
-        settings["thresholds"] = thresholds_of(task)
+        settings["class_thresholds"] = thresholds_of(task)
         lines = [f"{name} = {value!r}" for name, value in settings.items()]
         source = "\n".join(["import keras\n", *lines, f"model = keras.models.load_model({MODEL!r})\n"])
         if marks := {at: getattr(one, MARK) for at, one in enumerate(layers_within(model)) if hasattr(one, MARK)}:

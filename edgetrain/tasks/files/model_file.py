@@ -26,7 +26,6 @@ from edgetrain.tasks.example_identity import hold_out_rows
 from edgetrain.tasks.examples import checked_examples
 from edgetrain.tasks.files.keras_import import import_keras
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
-from edgetrain.tasks.thresholds import read_thresholds_variable
 
 if TYPE_CHECKING:
     import keras
@@ -36,7 +35,7 @@ MODEL: Final = "model"
 TAKEN: Final = (
     *("name", "title", "labels", "client", "preprocessing", "x_range", "label_column", "input_kind"),
     *("kind", "loss", "metrics", "program_batch", "run_defaults", "training_defaults", "class_weight", "task_origin"),
-    "average_boxes",
+    *("average_boxes", "class_thresholds"),
 )
 #: Further ones, whose names are also usual for other things, with the type that they need to have.
 TAKEN_IF: Final = (
@@ -152,7 +151,6 @@ def read_variables(module: ModuleType, path: Path) -> tuple[dict[str, Any], dict
     """Return a task's attributes that follow from its file's name and functions, and those that the file states."""
     settings = {name: getattr(module, name) for name in TAKEN if hasattr(module, name)}
     settings |= {name: getattr(module, name) for name, kind in TAKEN_IF if isinstance(vars(module).get(name), kind)}
-    settings |= read_thresholds_variable(module)
     if GENERATED in (module.__doc__ or ""):
         settings.setdefault("task_origin", TaskOrigin(kind="clients"))
         if isinstance(vars(module).get("model_name"), str):  # other files use this name for other things

@@ -96,8 +96,8 @@ def attributes_of(task: Task) -> dict[str, Any]:
     found = {name: getattr(task, name) for name in names}
     if "class_weight" in found:
         found["class_weight"] = class_weight_of(task)
-    if "thresholds" in found:
-        found["thresholds"] = thresholds_of(task)
+    if "class_thresholds" in found:
+        found["class_thresholds"] = thresholds_of(task)
     if not isinstance(task.loss, str):
         origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
         found |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}

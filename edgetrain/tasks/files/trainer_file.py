@@ -47,7 +47,6 @@ from edgetrain.tasks.files.trainer_variables import (
     shapes_of,
     statistics_of,
 )
-from edgetrain.tasks.thresholds import read_thresholds_variable
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
 #: The same for a file that returns its answers.
@@ -57,7 +56,7 @@ TRAINER: Final = "trainer"
 #: Variables in the file that have the same meaning as a task's attributes.
 TAKEN: Final = (
     *("name", "title", "labels", "kind", "metrics", "preprocessing"),
-    *("x_range", "label_column", "run_defaults", "task_origin", "input_kind"),
+    *("x_range", "label_column", "run_defaults", "task_origin", "input_kind", "class_thresholds"),
 )
 #: Variables that describe examples in arrays.
 OF_ARRAYS: Final = ("example_shape", "x_range", "label_column")
@@ -184,7 +183,6 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
         parameters = {name: one for name, one in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
-    settings |= read_thresholds_variable(module)
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
     if kind == "detection" and (reads or not predicts):
         raise TaskInvalid(

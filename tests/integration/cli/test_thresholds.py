@@ -42,7 +42,7 @@ def write_task(name: str, line: str, *options: str) -> str:
 
 
 def test_from_the_table_to_a_live_version_with_another_threshold(deployment):
-    file = write_task("pumps", 'thresholds = {"fails": 0.04}', "--model", "trees")
+    file = write_task("pumps", 'class_thresholds = {"fails": 0.04}', "--model", "trees")
     assert 'It answers "fails" from a probability of 0.04 on.' in run("federate", "--task", file, "--rounds", "12")
     (trade,) = deployment.models.show("pumps").verdict.assessment.trades
     row = next(one for one in trade.rows if one.threshold == 0.1)
@@ -83,7 +83,7 @@ def test_class_weights_get_their_warning_and_a_central_version_gets_thresholds(d
     file = write_task("weighted", 'class_weight = {"fails": 20}')
     trained = " ".join(run("train", "--task", file, "--epochs", "3").split())
     assert 'its probabilities of "fails" are too high' in trained
-    assert re.search(r'`thresholds = \{"fails": 0\.0\d+\}`', trained)
+    assert re.search(r'`class_thresholds = \{"fails": 0\.0\d+\}`', trained)
     assert "0.5  " in run("evaluate", "weighted", "--data", "new.csv").partition("false alarms  precision")[2]
     second = deployment.models.choose_thresholds("weighted", 0.8)
     assert second.lineage["training_id"] == deployment.models.show("weighted", 1).lineage["training_id"]

@@ -21,7 +21,7 @@ from edgetrain.tables import Columns, Number
 
 columns = Columns(Number("heat"))
 labels = ("ok", "fails")
-thresholds = {"fails": 0.1}
+class_thresholds = {"fails": 0.1}
 model = keras.Sequential([keras.Input((1,)), keras.layers.Dense(2)])
 """
 

@@ -296,7 +296,7 @@ def test_rare_classes_get_thresholds_from_all_clients_and_a_metric_that_shows_th
     defined: dict = {}
     exec(source, defined)  # noqa: S102
     assert "class_weight" not in defined
-    assert defined.get("thresholds") == thresholds
+    assert defined.get("class_thresholds") == thresholds
     assert ("training_defaults" in defined) == (thresholds is not None and not has_trees)
     assert defined["metrics"][0] == ("balanced_accuracy" if thresholds else "accuracy")
 

@@ -183,7 +183,7 @@ def test_arrays_are_tables_with_gaps():
 
 
 @pytest.mark.parametrize(
-    "edit", ['thresholds = {"worn": 0.125}', 'class_weight = "balanced"', 'class_weight = {"worn": 0}']
+    "edit", ['class_thresholds = {"worn": 0.125}', 'class_weight = "balanced"', 'class_weight = {"worn": 0}']
 )
 def test_a_task_that_is_named_after_another_keeps_its_edits(edit):
     rows, y = draw_rows()
@@ -202,7 +202,7 @@ def test_a_task_that_is_named_after_another_keeps_its_edits(edit):
     ("edit", "thresholds"),
     [
         ('class_weight = {"ok": 0.521, "worn": 12.5}', {"ok": 0.96, "worn": 0.04}),
-        ('class_weight = {"worn": 3}\nthresholds = {"worn": 0.25}', {"ok": 0.9, "worn": 0.1}),
+        ('class_weight = {"worn": 3}\nclass_thresholds = {"worn": 0.25}', {"ok": 0.9, "worn": 0.1}),
         ('class_weight = {"worn": 1000}', {"ok": 0.99, "worn": 0.001}),
     ],
 )
@@ -214,8 +214,10 @@ def test_trees_get_thresholds_for_the_class_weights_of_an_earlier_file(edit, thr
         file.write(f"{edit}\n")
     said = []
     with open_or_generate_task("wear_trees", options, Notes(said.append), frames, model="trees") as task:
-        assert (task.class_weight, task.thresholds) == (None, thresholds)
-    assert "The trees get `thresholds` for the `class_weight` of wear, so that their probabilities are true." in said
+        assert (task.class_weight, task.class_thresholds) == (None, thresholds)
+    assert (
+        "The trees get `class_thresholds` for the `class_weight` of wear, so that their probabilities are true." in said
+    )
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A task's `thresholds`: from its file into `task.json`, a saved simulation, and a grown file."""
+"""A task's `class_thresholds`: from its file into `task.json`, a saved simulation, and a grown file."""
 
 import json
 from pathlib import Path
@@ -50,19 +50,19 @@ def write_task(more, start=TREES, labels=("ok", "worn", "fails")):
 )
 @pytest.mark.parametrize("start", [TREES, TRAINER], ids=["trees", "trainer"])
 def test_classes_that_are_left_out_share_the_rest(start, given, expected):
-    assert build_program(write_task(f"thresholds = {given}", start)).spec.thresholds == expected
+    assert build_program(write_task(f"class_thresholds = {given}", start)).spec.thresholds == expected
 
 
 @pytest.mark.parametrize(
     ("more", "message"),
     [
-        ("thresholds = 0.1", "thresholds is 0.1: expected probabilities by class"),
-        ('thresholds = {"fail": 0.1}', "has the class 'fail': expected each of ok, worn, fails"),
-        ('thresholds = {"fails": 0}', "has 0 for the class 'fails': expected a probability above 0 and below 1"),
-        ('thresholds = {"fails": float("nan")}', "has nan for the class"),
-        ('thresholds = {"fails": "0.1"}', "has '0.1' for the class"),
-        ('thresholds = {"fails": 0.3, "ok": 0.7}', "leaves nothing for the class 'worn'"),
-        ('thresholds = {"fails": 0.1}\nkind = "multilabel"', "the task's kind is multilabel"),
+        ("class_thresholds = 0.1", "thresholds is 0.1: expected probabilities by class"),
+        ('class_thresholds = {"fail": 0.1}', "has the class 'fail': expected each of ok, worn, fails"),
+        ('class_thresholds = {"fails": 0}', "has 0 for the class 'fails': expected a probability above 0 and below 1"),
+        ('class_thresholds = {"fails": float("nan")}', "has nan for the class"),
+        ('class_thresholds = {"fails": "0.1"}', "has '0.1' for the class"),
+        ('class_thresholds = {"fails": 0.3, "ok": 0.7}', "leaves nothing for the class 'worn'"),
+        ('class_thresholds = {"fails": 0.1}\nkind = "multilabel"', "the task's kind is multilabel"),
     ],
 )
 def test_wrong_thresholds_are_refused_by_name(more, message):
@@ -70,15 +70,13 @@ def test_wrong_thresholds_are_refused_by_name(more, message):
         write_task(more)
 
 
-@pytest.mark.parametrize(
-    ("given", "expected"), [("[3, 7]", None), ('{"heat": 80}', None), ('{"ok": 0.8}', (0.8, 0.1, 0.1))]
-)
-def test_a_variable_that_the_code_uses_is_its_own_unless_it_names_classes(given, expected):
-    assert thresholds_of(write_task(f"thresholds = {given}\ncount = len(thresholds)")) == expected
+@pytest.mark.parametrize("given", ["[3, 7]", '{"heat": 80}', '{"ok": 0.8}'])
+def test_a_stored_file_keeps_its_own_variable_thresholds(given):
+    assert thresholds_of(write_task(f"thresholds = {given}")) is None
 
 
 def test_task_json_has_no_field_that_earlier_clients_would_refuse():
-    plain, rare = (build_program(write_task(more)) for more in ("", 'thresholds = {"fails": 0.1}'))
+    plain, rare = (build_program(write_task(more)) for more in ("", 'class_thresholds = {"fails": 0.1}'))
     before, after = (json.loads(one.files["task.json"]) for one in (plain, rare))
     assert after["preprocessing"].pop("edgetrain_thresholds") == [0.45, 0.45, 0.1]
     assert after == before
@@ -89,7 +87,7 @@ def test_a_saved_simulation_predicts_by_its_thresholds_and_states_them():
     rng = np.random.default_rng(0)
     rows = pd.DataFrame({"heat": rng.normal(size=900).round(2)})
     rows["label"] = np.where(rng.random(900) < 1 / (1 + np.exp(3 - 1.5 * rows.heat)), "fails", "ok")
-    write_task('thresholds = {"fails": 0.1}', labels=("ok", "fails"))
+    write_task('class_thresholds = {"fails": 0.1}', labels=("ok", "fails"))
     edgetrain.simulate(
         "wear.py", data=rows, clients=3, rounds=8, save="saved", progress=False, processes=1, baselines=False
     )
@@ -105,7 +103,7 @@ def test_a_saved_simulation_predicts_by_its_thresholds_and_states_them():
     [(100, {"ok": 0.818, "fails": 0.0909, "worn": 0.0909}), (0, {"ok": 0.474, "fails": 0.0526, "worn": 0.474})],
 )
 def test_a_new_class_gets_its_share_and_the_others_keep_their_ratio(count, expected):
-    task = write_task('thresholds = {"fails": 0.1}', labels=("ok", "fails"))
+    task = write_task('class_thresholds = {"fails": 0.1}', labels=("ok", "fails"))
     source = TaskFile(Path("wear.py").read_bytes())
     source.grow(task, Growth({"worn": count}, counts={"ok": 900, "fails": 100}))
     Path("wear.py").write_bytes(source.encode())

@@ -28,7 +28,7 @@ ONLY_DATA = [
     "\n".join([*(f"x{at + 1} = list(x{at})" for at in range(400)), "labels = x400"]),
     'label_column = "a.txt"',
     'class_weight = {"a.txt": 2.0, **{"notes/b.txt": 1.0}}',
-    'thresholds = {"a.txt": 0.1}',
+    'class_thresholds = {"a.txt": 0.1}',
     'known_columns = ["a.txt"]',
     '"""a.txt"""',
     'from edgetrain.tables import Category\nCategory("a.txt", ["notes/b.txt"])',

@@ -37,7 +37,7 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
         'Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); always answering "fine" gives 97.6 %. '
         'The weakest class is "fault": it finds 0 of 48.',
         'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), and never answers fault.',
-        'Give the rare classes lower thresholds, as by `thresholds = {"fault": 0.024}` in the task\'s file, or try more rounds '
+        'Give the rare classes lower thresholds, as by `class_thresholds = {"fault": 0.024}` in the task\'s file, or try more rounds '
         "(`--rounds`) or another `--learning-rate`.",
     ]
     assert verdict_on(version(1, metrics, **found.to_lineage())).sentences() == verdict.sentences()

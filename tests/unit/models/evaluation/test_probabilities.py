@@ -147,7 +147,10 @@ def test_class_weights_get_a_warning_with_the_line_that_replaces_them():
     assert f"but {100 * share:.3g} % of the test examples" in verdict.warning
     assert not verdict.is_poor
     name, line = verdict.advice.split("`")[3].split(" = ")
-    assert (name, parse_thresholds(ast.literal_eval(line), spec.labels)[0]) == ("thresholds", pytest.approx(share))
+    assert (name, parse_thresholds(ast.literal_eval(line), spec.labels)[0]) == (
+        "class_thresholds",
+        pytest.approx(share),
+    )
 
 
 def test_overconfidence_gets_a_warning_but_a_small_shift_does_not():
