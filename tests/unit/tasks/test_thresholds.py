@@ -107,4 +107,4 @@ def test_a_new_class_gets_its_share_and_the_others_keep_their_ratio(count, expec
     source = TaskFile(Path("wear.py").read_bytes())
     source.grow(task, Growth({"worn": count}, counts={"ok": 900, "fails": 100}))
     Path("wear.py").write_bytes(source.encode())
-    assert get_task("wear.py").thresholds == expected
+    assert get_task("wear.py").class_thresholds == expected
