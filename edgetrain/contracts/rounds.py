@@ -99,7 +99,10 @@ class Cohort(Contract):
 
     def member(self, client: str) -> ClientData | None:
         """Return a client's data, or None if the client is not in this cohort."""
-        return next((member for member in self.clients if member.client == client), None)
+        for member in self.clients:
+            if member.client == client:
+                return member
+        return None
 
 
 class Receipt(Contract):

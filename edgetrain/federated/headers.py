@@ -9,7 +9,7 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import prod
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
@@ -76,8 +76,7 @@ class CachedSource:
         buffer[:] = self._body[offset : offset + len(buffer)]
 
 
-@dataclass(frozen=True, slots=True)
-class TensorLayout:
+class TensorLayout(NamedTuple):
     """The position of a tensor's bytes: `begin` to `end`, counted from the start of the file."""
 
     name: str
@@ -160,7 +159,10 @@ def _parse_header(text: bytes, data_begin: int, size: int, client: str) -> Heade
     try:
         if text[:1] != b"{":
             raise ValueError("it does not start with {")
-        document = json.loads(text.decode(), object_pairs_hook=_parse_json_object, parse_constant=_refuse_json_constant)
+        document = _DECODER.decode(text.decode())
+        if b"\\u" in text:
+            # JSON can escape half a surrogate pair, which UTF-8 cannot encode: neither a state table row nor a log could store the name.
+            json.dumps(document, ensure_ascii=False).encode()
         metadata = _parse_metadata(document.pop(METADATA, {}))
         if len(document) > limits.MAX_TENSORS:
             raise ValueError(f"{len(document)} tensors: expected at most {limits.MAX_TENSORS}")
@@ -202,17 +204,16 @@ def _parse_metadata(document: Any) -> dict[str, str]:
 
 
 def _parse_json_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Return a JSON object's pairs as a dict. Refuse duplicate names, and strings that UTF-8 cannot encode."""
+    """Return a JSON object's pairs as a dict. Refuse duplicate names."""
     document = dict(pairs)
     if len(document) != len(pairs):
         raise ValueError("a name occurs twice")
-    # JSON can encode half a surrogate pair, UTF-8 cannot: neither a state table row nor a log could store the name.
-    for text in (*document, *document.values()):
-        if isinstance(text, str):
-            text.encode()
     return document
 
 
 def _refuse_json_constant(name: str) -> Any:
     """Raise `ValueError` for NaN or Infinity, which Python's JSON parser would otherwise accept."""
     raise ValueError(f"{name} is not JSON")
+
+
+_DECODER: Final = json.JSONDecoder(object_pairs_hook=_parse_json_object, parse_constant=_refuse_json_constant)

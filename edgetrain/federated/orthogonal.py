@@ -56,4 +56,8 @@ def orthogonalise_momentum(momentum: Float64) -> Float64:
 
 def _round_to_grid(values: Float64) -> Float64:
     """Round to multiples of 1 / `GRID`, so that matrix products of the results are exact in float64."""
-    return np.rint(values * GRID) / GRID + 0.0  # without negative zeros
+    rounded = values * GRID
+    np.rint(rounded, out=rounded)
+    rounded *= 1 / GRID
+    rounded += 0.0  # without negative zeros
+    return rounded

@@ -3,7 +3,8 @@
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, TypeVar
+from functools import lru_cache
+from typing import Protocol, TypeVar, cast
 
 from pydantic import ValidationError
 
@@ -18,6 +19,8 @@ Record = TypeVar("Record", bound=Contract)
 READ_BYTES = 4 * limits.MIB
 #: The version id of objects in a bucket without versioning. `open` takes it for the current version.
 NO_VERSION = "null"
+#: A larger record is parsed each time that it is read, because keeping it would take much memory.
+MAX_KEPT_RECORD_BYTES = limits.MIB // 4
 
 
 @dataclass(frozen=True)
@@ -150,7 +153,19 @@ def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
         ObjectNotFound: there is none.
         DataInvalid: it is not a `kind`.
     """
-    return parse_record(store.get(key), key, kind)
+    return _parse_stored(store, store.get(key), key, kind)
+
+
+def _parse_stored(store: ObjectStore, body: bytes, key: str, kind: type[Record]) -> Record:
+    """Parse a record. All steps of a simulated round read the same ones, so the latest of a `PrivateStore` are parsed only once."""
+    if isinstance(store, PrivateStore) and len(body) <= MAX_KEPT_RECORD_BYTES:
+        return cast("Record", _parse_once(body, key, kind))
+    return parse_record(body, key, kind)
+
+
+@lru_cache(maxsize=16)
+def _parse_once(body: bytes, key: str, kind: type[Contract]) -> Contract:
+    return parse_record(body, key, kind)
 
 
 def read_verified(store: ObjectStore, key: str, sha256: str) -> bytes:
@@ -213,7 +228,7 @@ def parse_record(body: bytes, key: str, kind: type[Record]) -> Record:
 def read_digested(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, str]:
     """Read a record as `read_record` does, and return it with the SHA-256 of the stored bytes."""
     body = store.get(key)
-    return parse_record(body, key, kind), hashlib.sha256(body).hexdigest()
+    return _parse_stored(store, body, key, kind), hashlib.sha256(body).hexdigest()
 
 
 def write_record(store: ObjectStore, key: str, record: Record) -> Record:

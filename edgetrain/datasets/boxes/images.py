@@ -43,6 +43,8 @@ BELOW_A_PIXEL: Final = (
 #: The kind of generated images, and the field of a description that has the model's name.
 GENERATED: Final = "generated"
 MODEL: Final = "model"
+#: The kind of `ImageClassFolders`. It is here because importing that class loads all of Pillow's formats.
+IMAGE_FOLDERS: Final = "pictures"
 #: Room for objects in an image, if it must not depend on the data.
 PUBLIC_OBJECTS: Final = 64
 #: Training images whose boxes choose the model, and how many of them are decoded for that.

@@ -11,6 +11,7 @@ import numpy.typing as npt
 from edgetrain.common.text.option_words import option
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.datasets.boxes.formats import other_format
+from edgetrain.datasets.boxes.images import IMAGE_FOLDERS
 from edgetrain.datasets.class_folders import ClassFolders
 from edgetrain.datasets.class_layout import ClassFiles
 from edgetrain.datasets.holdout.image_sides import ImageGroups
@@ -53,7 +54,7 @@ IMAGE_FILES: Final = ClassFiles(
 class ImageClassFolders(ClassFolders):
     """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`). Near copies stay on one side."""
 
-    kind: ClassVar[str] = "pictures"
+    kind: ClassVar[str] = IMAGE_FOLDERS
     files = IMAGE_FILES
 
     def __init__(self, task: Task, folder: Path, options: FolderOptions) -> None:

@@ -126,7 +126,7 @@ def sum_examples(
     held, spec = held or _OF_PROGRAMS[program], program.spec
     labels, weights = program.weigh_labels(x, y)
     seen, size = program.features_of(x), max(1, limits.LEARNER_BATCH_BYTES // (4 * max(spec.x.size, spec.seen.size)))
-    total, losses = np.zeros(held.learner.sums, np.int64), []
+    total, losses = np.zeros(0, np.int64), []
     for first in range(0, len(x), size):
         rows = slice(first, min(first + size, len(x)))
         inputs = x[rows] if spec.features is None else seen(np.arange(first, rows.stop))
@@ -140,7 +140,7 @@ def sum_examples(
         held.keep_cache(data_id, first, batch.cache)
         if is_late():
             return None
-        total += sums
+        total = np.add(total, sums, out=total) if first else sums
         losses.append(np.nan if loss is None else loss * len(inputs))
     mean = float(sum(losses)) / len(x)
     return BatchSums(total, mean if np.isfinite(mean) else None)

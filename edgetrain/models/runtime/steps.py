@@ -61,6 +61,11 @@ class Batch:
         """Yield all examples, at most `most` at a time."""
         return (self.part(slice(begin, begin + most)) for begin in range(0, self.size, most))
 
+    def fetch(self) -> "Batch":
+        """Return the batch with all its examples in memory."""
+        x, y = self.part(slice(0, self.size))
+        return Batch(self.size, lambda which: (x[which], {name: values[which] for name, values in y.items()}))
+
     def convert(self, conversion: Callable[[Part], Part], at_once: int) -> "Batch":
         """Return the batch with converted examples. It converts `at_once` of them, a multiple of the size of every part."""
 

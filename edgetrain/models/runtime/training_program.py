@@ -41,6 +41,8 @@ Planned = Iterable[tuple[Rows, float]]
 INFERRED_AT_ONCE: Final = 8
 #: Inputs that are standardised together: enough to amortise the calls, while they stay in a core's cache.
 SCALED_AT_ONCE: Final = 1 << 15
+#: A batch with at most this many inputs is fetched at once, which is faster than part by part.
+MAX_FETCHED_INPUTS: Final = 1 << 18
 #: The optimiser of a larger model is not kept between trainings, because of its memory.
 MAX_SPARE_PARAMETERS: Final = 1 << 17
 
@@ -196,6 +198,8 @@ class TrainingProgram:
         rule = self._rule(settings, optimizer or self._restart_optimizer(settings), start, correction or Correction())
         self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
         planned, examples_of = self._examples(x, y, settings, planned)
+        is_in_memory = self.spec.features is None and not settings.views
+        fetched_rows = MAX_FETCHED_INPUTS // self.spec.x.size if is_in_memory else 0
         total, examples, steps, stopped = 0.0, 0, 0, False
         with self._engine.following(rule):
             for rows, learning_rate in planned:
@@ -205,6 +209,8 @@ class TrainingProgram:
                 batch, steps = _batch(examples_of, weigh, rows), steps + 1
                 if scaler is not None:
                     batch = self._scale(batch, scaler)
+                elif self.spec.program_batch < len(rows) <= fetched_rows:
+                    batch = batch.fetch()
                 if noisy is None:
                     loss = self._engine.step(batch, learning_rate, self._draws)
                     if not math.isfinite(loss):

@@ -41,6 +41,8 @@ from edgetrain.models.runtime.training_program import Outcome, TrainingProgram
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 MAX_FLOAT: Final = float(np.finfo(np.float32).max)
+#: For a training that draws nothing: seeding a generator takes a small client as long as learning from 30 examples.
+_UNUSED_DRAWS: Final = np.random.default_rng(0)
 
 
 @dataclass(frozen=True)
@@ -106,7 +108,7 @@ def make_update(
     if program.spec.as_trained(assignment.terms.settings).learner is not None:
         return _make_sums_update(program, base, x, y, assignment, data_id, lambda: clock() > deadline)
     client, terms, own = assignment.client, assignment.terms, choices or OwnChoices(len(x))
-    rng, examples = own.draws or assignment.draws(), own.examples
+    rng, examples = own.draws, own.examples
     figures: list[dict[str, float] | None] = []
 
     def refuse_if_late(outcome: Outcome) -> None:
@@ -114,14 +116,17 @@ def make_update(
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
 
     def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
-        nonlocal examples
+        nonlocal examples, rng
+        settings = own.changed(settings)
+        if rng is None and _needs_draws(program.spec, settings):
+            rng = assignment.draws()
         try:
             outcome = program.train(
                 start,
                 x,
                 y,
-                own.changed(settings),
-                rng,
+                settings,
+                rng or _UNUSED_DRAWS,
                 deadline=deadline,
                 optimizer=adam,
                 correction=correction,
@@ -161,7 +166,13 @@ def make_update(
         )
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
-    return replace(_encoded(program.spec, assignment, delta, examples, outcome.loss), train_metrics=figures[0])
+    update = _encoded(program.spec, assignment, delta, examples, outcome.loss)
+    return update if figures[0] is None else replace(update, train_metrics=figures[0])
+
+
+def _needs_draws(spec: TaskSpec, settings: ClientSettings) -> bool:
+    """Return whether a training may draw random numbers: for its batches, for layers such as Dropout, for images, or in a trainer."""
+    return not settings.full_batch or bool(spec.noise or settings.views or settings.mirror) or spec.trainer is not None
 
 
 def _make_sums_update(

@@ -15,10 +15,9 @@ from edgetrain import __version__, keys, limits
 from edgetrain.common.text.option_words import option
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
 from edgetrain.contracts.datasets import CLIENT_FOLDS, FORECASTS, RECURRING_INPUTS
-from edgetrain.datasets.boxes.images import GENERATED
+from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.known_sides import NOTHING_KNOWN
 from edgetrain.datasets.holdout.overlap import MIN_CAVEAT_SHARE, count_shared_rows, describe_shared
-from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.inputs.declarations import describe_encoding, is_forecast
@@ -232,7 +231,7 @@ def _store_dataset(
     bucket = federation.outputs.data_bucket
     images = StoredImages(data, bucket, task.name, source.labels) if task.kind == "detection" else None
     done = _Import(data, task.name, dataset_id, existing, encoding, images)
-    if images is not None or source.kind == ImageClassFolders.kind:  # a function holds them in memory
+    if images is not None or source.kind == IMAGE_FOLDERS:  # a function holds them in memory
         test_examples = min(test_examples, max(1, limits.MEASURED_IMAGES_BYTES // task.x.size))
     elif source.kind != GENERATED and not is_forecast(task):
         done.trained = []

@@ -13,11 +13,10 @@ from safetensors import SafetensorError
 from edgetrain import keys
 from edgetrain.common.array_types import Array
 from edgetrain.contracts import ClientData, DataIndex, FileEntry
-from edgetrain.datasets.boxes.images import GENERATED
+from edgetrain.datasets.boxes.images import GENERATED, IMAGE_FOLDERS
 from edgetrain.datasets.holdout.image_sides import identify_file
 from edgetrain.datasets.holdout.known_sides import TEST, TRAINING, VALIDATION, KnownSides, bind_keys, make_entries
 from edgetrain.datasets.holdout.overlap import list_telling_keys
-from edgetrain.datasets.images.class_folders import ImageClassFolders
 from edgetrain.datasets.images.copies import fingerprint_pixels
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import weights
@@ -131,7 +130,7 @@ def _read_rows(data: ObjectStore, index: DataIndex) -> Iterator[Part]:
         parts = [_read_tensors(data, file) for file, _ in own]
         x, y = (np.concatenate([part[name] for part in parts]) for name in "xy")
         sides = np.repeat([side for _, side in own], [len(part["y"]) for part in parts])
-        if index.source.get("kind") == ImageClassFolders.kind:
+        if index.source.get("kind") == IMAGE_FOLDERS:
             yield client, (found := hash_rows(x)), bind_keys(found, [client]), sides, [*map(fingerprint_pixels, x)]
         else:
             apart = RowIdentifier(client).identify(x, y, len(x) * len(index.clients)).keys

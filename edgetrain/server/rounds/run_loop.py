@@ -6,8 +6,6 @@ The steps are the deployed ones, so this is the quickest way to read how a run w
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from pydantic import TypeAdapter
-
 from edgetrain import keys
 from edgetrain.contracts import (
     AggregateTileRequest,
@@ -27,7 +25,7 @@ from edgetrain.server.rounds.evaluate_model import MeasureClients, evaluate_mode
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.reserve_privacy import reserve_privacy
 from edgetrain.server.rounds.seal_round import seal_round
-from edgetrain.server.rounds.select_clients import select_clients
+from edgetrain.server.rounds.select_clients import BATCHES, select_clients
 from edgetrain.server.rounds.shared import ClientSessions, RoundStores
 from edgetrain.server.rounds.start_run import start_run
 from edgetrain.server.rounds.train_client import ProgramCache
@@ -88,7 +86,7 @@ def execute_round(
 def train_round(stores: RoundStores, this: RoundRequest, train: CohortTrainer) -> None:
     """Do the steps of a round that make its model."""
     cohort = select_clients(stores, this)
-    train(cohort, TypeAdapter(tuple[ClientBatch, ...]).validate_json(stores.runs.get(cohort.batches_key)))
+    train(cohort, BATCHES.validate_json(stores.runs.get(cohort.batches_key)))
     for tile in seal_round(stores, SealRoundRequest(run_id=this.run_id, round=this.round)).tiles:
         aggregate_tile(stores, AggregateTileRequest(run_id=this.run_id, round=this.round, tile=tile))
     close_round(stores, this)

@@ -3,7 +3,7 @@
 import time
 from datetime import UTC, datetime
 
-from pydantic import TypeAdapter
+from pydantic import ConfigDict, TypeAdapter
 
 from edgetrain import keys, limits
 from edgetrain.contracts import (
@@ -28,6 +28,9 @@ from edgetrain.storage.base import read_record, write_record
 
 #: Time that an invocation needs after the deadline to report that it stopped.
 GRACE_SECONDS = 15
+
+#: Reads and writes a round's `batches.json`.
+BATCHES = TypeAdapter(tuple[ClientBatch, ...], config=ConfigDict(defer_build=True))
 
 
 def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock = time.time) -> SelectedCohort:
@@ -70,7 +73,7 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
     cohort = write_record(stores.runs, keys.cohort(run.run_id, request.round), cohort)
     batches = split_into_batches(run, cohort)
     key = keys.batches(run.run_id, request.round)
-    body = TypeAdapter(tuple[ClientBatch, ...]).dump_json(batches)
+    body = BATCHES.dump_json(batches)
     stores.runs.put_once(key, body, content_type="application/json")
     waking = find_waking_seconds(stores.tickets, given, now)
     return SelectedCohort(

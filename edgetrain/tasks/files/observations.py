@@ -6,7 +6,7 @@ import site
 import stat
 import sys
 import sysconfig
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -77,12 +77,22 @@ def _module(name: str, *folders: str) -> object:
 def _software() -> object:
     """Return the versions of Python and of all installed packages, and the state of Edgetrain's sources."""
     endings, folders = ("*.dist-info", "*.egg-info", "*.pth"), [Path(folder) for folder in sys.path]
-    packages = (path for folder in folders for ending in endings for path in folder.glob(ending))
-    return sys.version, sys.prefix, _times(packages), _times(OURS.rglob("*.py"))
+    packages = (str(path.absolute()) for folder in folders for ending in endings for path in folder.glob(ending))
+    return sys.version, sys.prefix, _times(packages), _times(_list_sources(OURS.absolute()))
 
 
-def _times(paths: Iterable[Path]) -> object:
-    return sorted({(str(path.absolute()), (status := path.lstat()).st_size, status.st_mtime_ns) for path in paths})
+def _list_sources(folder: Path | str) -> Iterator[str]:
+    """Yield the paths of the Python files below a folder. `Path.rglob` takes several times as long."""
+    with os.scandir(folder) as entries:
+        for entry in entries:
+            if entry.name.endswith(".py"):
+                yield entry.path
+            elif entry.name != "__pycache__" and entry.is_dir(follow_symlinks=False):
+                yield from _list_sources(entry.path)
+
+
+def _times(paths: Iterable[str]) -> object:
+    return sorted({(path, (status := os.lstat(path)).st_size, status.st_mtime_ns) for path in paths})
 
 
 def _variables_of_keras() -> object:

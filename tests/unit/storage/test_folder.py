@@ -8,8 +8,9 @@ import os
 import pytest
 
 from edgetrain.common.pieces import Pieces
+from edgetrain.contracts import ClientBatch
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.storage.base import read_verified
+from edgetrain.storage.base import read_record, read_verified
 from edgetrain.storage.folder import FolderStore, PrivateFolder
 
 
@@ -94,6 +95,14 @@ def test_a_spare_file_that_another_process_takes_first_is_skipped(tmp_path, monk
     monkeypatch.setattr(os, "rename", too_late)
     store.put_once("2/updates/a", b"new")
     assert (store.get("2/updates/a"), (tmp_path / "taken").read_bytes()) == (b"new", b"earlier")
+
+
+def test_a_private_record_is_parsed_again_only_if_it_has_changed(tmp_path):
+    store = PrivateFolder(tmp_path)
+    store.put("a/batch.json", b'{"index": 0, "clients": ["a"]}')
+    assert read_record(store, "a/batch.json", ClientBatch) is read_record(store, "a/batch.json", ClientBatch)
+    store.put("a/batch.json", b'{"index": 1, "clients": ["a"]}')
+    assert read_record(store, "a/batch.json", ClientBatch).index == 1
 
 
 def test_ranges_and_keys(store):

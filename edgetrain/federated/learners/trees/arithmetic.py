@@ -41,9 +41,16 @@ def sum_in_order(x: Array) -> Array:
     return total
 
 
+def subtract_previous(running: Array) -> Array:
+    """Return what each of these running totals adds. For short arrays, this is much faster than `np.diff(running, prepend=0)`."""
+    steps = running.copy()
+    steps[1:] -= running[:-1]
+    return steps
+
+
 def to_float32(x: Array) -> Float32:
     """Return the nearest finite float32."""
-    return np.asarray(np.clip(x, -MAX_FLOAT, MAX_FLOAT), np.float32)
+    return np.asarray(np.minimum(np.maximum(x, -MAX_FLOAT), MAX_FLOAT), np.float32)
 
 
 def draw_uniform(step: Step, purpose: str, *shape: int) -> Float64:

@@ -103,7 +103,7 @@ class Forest:
 
     def find_trees(self, nodes: Array) -> Array:
         """Return the number of each node's tree."""
-        return np.searchsorted(self.roots, nodes, "right") - 1
+        return self.roots.searchsorted(nodes, "right") - 1
 
     def hash_trees(self, count: int) -> bytes:
         """Return a digest of all that determines the scores of the first `count` trees."""
@@ -116,7 +116,7 @@ class Forest:
 
     def count_nodes(self) -> Array:
         """Return the number of each tree's nodes."""
-        return np.diff(self.roots, append=len(self.left))
+        return np.append(self.roots[1:], len(self.left)) - self.roots
 
     def hash_splits(self, first_tree: int, sizes: Array) -> bytes:
         """Return a digest of the splits that the trees from `first_tree` on had when they had these `sizes`.
@@ -145,14 +145,15 @@ class Forest:
         old = len(self.left)
         owners = np.concatenate([self.find_trees(np.arange(old)), trees])
         order = np.argsort(owners, kind="stable")
-        places = np.argsort(order).astype(np.int32)
+        places = np.empty(len(order), np.int32)
+        places[order] = np.arange(len(order))
         tensors = {name: getattr(self, name) for name in BY_NODE}
         for name in BY_NODE:
             added = np.zeros((len(trees), *tensors[name].shape[1:]), tensors[name].dtype)
-            tensors[name] = np.concatenate([tensors[name], added])[order]
+            tensors[name] = np.concatenate([tensors[name], added]).take(order, 0)
         tensors["threshold"][places[old:]] = MAX_FLOAT
-        tensors["left"] = np.concatenate([places[self.left], places[old:]])[order]
-        tensors["roots"] = np.flatnonzero(np.diff(owners[order], prepend=-1)).astype(np.int32)
+        tensors["left"] = np.concatenate([places.take(self.left), places[old:]]).take(order)
+        tensors["roots"] = owners.take(order).searchsorted(np.arange(owners.max() + 1)).astype(np.int32)
         return replace(self, **tensors), places
 
 
@@ -184,14 +185,14 @@ def read_tensors(
     known, tensors = dict(sizes), dict[str, Array]()
     for name, (kind, axes) in layout.items():
         one = model.get(prefix + name)
-        fits = (
-            one is not None
-            and (one.dtype, one.ndim) == (np.dtype(kind), len(axes))
-            and all(known.setdefault(axis, size) == size for axis, size in zip(axes, one.shape, strict=True))
-            and (kind != "float32" or bool(np.isfinite(one).all()))
-        )
-        require_valid(**{name: fits})
-        tensors[name] = np.require(model[prefix + name], requirements=("C", "A"))
+        if (
+            one is None
+            or (one.dtype, one.ndim) != (np.dtype(kind), len(axes))
+            or tuple(map(known.setdefault, axes, one.shape)) != one.shape
+            or (kind == "float32" and np.count_nonzero(np.isfinite(one)) < one.size)
+        ):
+            raise _make_tensor_error(name)
+        tensors[name] = one if one.flags.c_contiguous and one.flags.aligned else one.copy()
     return tensors
 
 
@@ -199,9 +200,13 @@ def require_valid(**tensors: bool) -> None:
     """Raise `DataInvalid` for the first tensor that is not valid."""
     for name, is_valid in tensors.items():
         if not is_valid:
-            raise DataInvalid(
-                f"the model's tensor {name!r} is missing or does not fit: expected trees for this task's columns and labels"
-            )
+            raise _make_tensor_error(name)
+
+
+def _make_tensor_error(name: str) -> DataInvalid:
+    return DataInvalid(
+        f"the model's tensor {name!r} is missing or does not fit: expected trees for this task's columns and labels"
+    )
 
 
 def is_within(indices: Array, size: int) -> bool:

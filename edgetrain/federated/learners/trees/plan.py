@@ -66,8 +66,9 @@ class Plan:
     def divide_sums(self, sums: Int64, outputs: int) -> tuple[Int64, Int64]:
         """Return views of the sums by leaf and of those by bin."""
         terms, channels = count_terms(outputs), count_channels(outputs)
-        by_leaf, rest = np.split(sums, [len(self.leaves) * terms])
-        return by_leaf.reshape(-1, terms), rest[: len(self.edges) * channels].reshape(-1, channels)
+        middle = len(self.leaves) * terms
+        end = middle + len(self.edges) * channels
+        return sums[:middle].reshape(-1, terms), sums[middle:end].reshape(-1, channels)
 
 
 def count_terms(outputs: int) -> int:

@@ -74,9 +74,10 @@ class Planner:
             categories[feature],
             has_gaps[feature],
         )
+        available = np.maximum(high - low, 0)
         # If room is short, there are first fewer bins, and then fewer features, most of all in leaves that promise little.
         for size in range(MAX_BINS, MIN_BINS - 1, -1):
-            cuts = np.clip(high - low, 0, size - 1 - has_gaps)
+            cuts = np.minimum(available, size - 1 - has_gaps)
             bins = np.where(categories > 0, categories + 2, cuts + 1 + has_gaps)
             if bins.sum() <= max_bins:
                 break
@@ -90,25 +91,34 @@ class Planner:
     def _find_ranges(self, forest: Forest, leaves: Array) -> tuple[Array, Array]:
         """Return [leaves, features] twice: the range of the flat candidates that a leaf's ancestors have left to it."""
         begins = np.arange(0, self.candidates.size, self.candidates.shape[1])
-        low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + (self.candidates < MAX_FLOAT).sum(1)))
-        inner, parents = np.flatnonzero(forest.left != np.arange(len(forest.left))), np.full(len(forest.left), -1)
+        low, high = (np.tile(one, (len(leaves), 1)) for one in (begins, begins + self._candidate_counts))
+        inner = np.flatnonzero(forest.left != np.arange(len(forest.left)))
+        parents = np.full(len(forest.left) + 1, -1)  # the extra entry makes -1 its own parent
         parents[forest.left[inner]] = parents[forest.left[inner] + 1] = inner
-        rows, nodes = np.arange(len(leaves)), leaves
-        while (has_parent := parents[nodes] >= 0).any():
-            rows, children = rows[has_parent], nodes[has_parent]
-            nodes = parents[children]
-            place, is_left, at = (
-                self._locate(forest, nodes),
-                forest.left[nodes] == children,
-                (rows, forest.feature[nodes]),
-            )
-            high[at] = np.where(is_left, np.minimum(high[at], place), high[at])
-            low[at] = np.where(is_left, low[at], np.maximum(low[at], place + 1))
+        levels = [leaves]
+        while levels[-1].max(initial=-1) >= 0:
+            levels.append(parents.take(levels[-1]))
+        paths = np.array(levels)
+        level, rows = (paths[1:] >= 0).nonzero()
+        ancestors = paths[level + 1, rows]
+        is_left = forest.left[ancestors] == paths[level, rows]
+        distinct = np.bincount(ancestors).nonzero()[0]
+        by_node = np.zeros(len(forest.left), np.int64)
+        by_node[distinct] = self._locate(forest, distinct)
+        places = by_node[ancestors]
+        cells = rows * len(begins) + forest.feature[ancestors]
+        np.minimum.at(high.reshape(-1), cells[is_left], places[is_left])
+        np.maximum.at(low.reshape(-1), cells[~is_left], places[~is_left] + 1)
         return low, high
 
     def _locate(self, forest: Forest, nodes: Array) -> Array:
         """Return the position among the flat candidates of the first that is not below each node's threshold."""
         return np.asarray(self._flat_candidates.searchsorted(forest.feature[nodes] + 1j * forest.threshold[nodes]))
+
+    @cached_property
+    def _candidate_counts(self) -> Array:
+        """Return the number of each feature's candidates."""
+        return np.asarray((self.candidates < MAX_FLOAT).sum(1))
 
     @cached_property
     def _flat_candidates(self) -> Array:
@@ -118,15 +128,14 @@ class Planner:
     def _draw_thresholds(self, forest: Forest, low: Array, high: Array, cuts: Array) -> Float32:
         """Return `cuts` rising candidates of each range: evenly spaced from a random start, and denser around recent splits."""
         recent = np.flatnonzero(forest.threshold < MAX_FLOAT)[-RECENT_SPLITS:]
-        gains = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
+        gains: Array = np.bincount(self._locate(forest, recent), forest.gain[recent], self.candidates.size).reshape(
             self.candidates.shape
         )
-        padded = np.pad(gains, ((0, 0), (1, 1)))
+        padded = np.zeros((len(gains), gains.shape[1] + 2))
+        padded[:, 1:-1] = gains
         gains = padded[:, :-2] + 2.0 * gains + padded[:, 2:]
         shares = gains / np.maximum(gains.cumsum(1)[:, -1:], 1e-300)
-        below = np.append(
-            0, (1 + THRESHOLD_FOCUS * shares * (self.candidates < MAX_FLOAT).sum(1, keepdims=True)).cumsum()
-        )
+        below = np.append(0, (1 + THRESHOLD_FOCUS * shares * self._candidate_counts[:, None]).cumsum())
         owner, within = enumerate_repeats(cuts)
         fraction = (within + draw_uniform(self.step, "thresholds", len(cuts))[owner]) / cuts[owner]
         places = below.searchsorted(below[low[owner]] + fraction * (below[high] - below[low])[owner]) - 1

@@ -10,7 +10,7 @@ import numpy as np
 
 from edgetrain.common.array_types import Array, Float32, Float64, Int64
 from edgetrain.federated.learners.base import Step
-from edgetrain.federated.learners.trees.arithmetic import to_float32
+from edgetrain.federated.learners.trees.arithmetic import subtract_previous, to_float32
 from edgetrain.federated.learners.trees.features import Feature
 from edgetrain.federated.learners.trees.forest import MAX_FLOAT
 from edgetrain.federated.small_groups import select_cuts
@@ -57,7 +57,8 @@ def refine(edges: Float32, candidates: Float32, counts: Int64, step: Step) -> tu
         return edges, candidates
     low, high, below = _merge_sparse_cells(edges, running, step.min_group)
     old = candidates[candidates < MAX_FLOAT]
-    found = np.union1d(old, _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group))
+    new = _find_candidates(low, high, below, running[edges.searchsorted(old)], step.min_group)
+    found = _sort_distinct(np.concatenate([old, new]))
     if len(found) >= len(candidates):
         memory = 0.5 if step.round <= FIRST_COUNTS else 0.8
         ranks = (1 - memory) * np.append(0, below / below[-1])[high.searchsorted(found, "right")]
@@ -89,7 +90,7 @@ def _merge_sparse_cells(edges: Float32, running: Float64, min_group: int) -> tup
     in_part = below[np.minimum(middles + half_widths, len(edges))] - below[middles - half_widths]
     is_kept = np.append(in_part >= min_group, True)
     edges, running = edges[is_kept], running[is_kept]
-    occupied = np.flatnonzero(np.diff(running, prepend=0))
+    occupied = subtract_previous(running).nonzero()[0]
     return np.append(np.float32(-MAX_FLOAT), edges)[occupied], edges[occupied], running[occupied]
 
 
@@ -109,7 +110,7 @@ def _find_candidates(low: Float32, high: Float32, below: Float64, below_old: Flo
 
 def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_group: int) -> Float32:
     """Return at most `room` edges for the cells with more than their share of the examples, evenly in the order of float32."""
-    counts = np.diff(below, prepend=0)
+    counts = subtract_previous(below)
     parts = counts / below[-1] * room
     if min_group > 1:
         parts = np.minimum(parts, EDGES_PER_GROUP * (counts // min_group))
@@ -121,27 +122,39 @@ def _divide_cells(low: Float32, high: Float32, below: Float64, room: int, min_gr
 
 def enumerate_repeats(counts: Array) -> tuple[Array, Array]:
     """Return each position as often as its count says, and the numbers of its repeats from 0."""
-    owners = np.repeat(np.arange(len(counts)), counts)
+    owners = np.arange(len(counts)).repeat(counts)
     return owners, np.arange(len(owners)) - (counts.cumsum() - counts)[owners]
 
 
 def _select_evenly(ranks: Array, count: int) -> Array:
     """Return at most `count` positions with evenly spaced ranks. A frequent value gets both of its borders, and no more."""
-    steps = np.diff(ranks, prepend=0)
+    steps = subtract_previous(ranks)
     for _ in range(8):
         steps = np.minimum(steps, steps.cumsum()[-1] * 2 / count)
     spaced = (steps + np.append(steps[1:], steps.max())).cumsum()
-    return np.unique(spaced.searchsorted((np.arange(count) + 0.5) / count * spaced[-1]))
+    return _sort_distinct(spaced.searchsorted((np.arange(count) + 0.5) / count * spaced[-1]))
 
 
 def _make_row(edges: Array, size: int) -> Float32:
     """Sort and pad edges. None is subnormal, because some runtimes read those as 0."""
-    distinct = np.unique(to_float32(np.where(np.abs(edges) < MIN_NORMAL, np.where(edges < 0, -MIN_NORMAL, 0.0), edges)))
-    return np.append(distinct, np.full(size - len(distinct), MAX_FLOAT, np.float32))
+    rounded = to_float32(edges)
+    is_tiny = np.abs(edges) < MIN_NORMAL
+    rounded[is_tiny] = np.where(edges[is_tiny] < 0, -MIN_NORMAL, 0.0)
+    distinct = _sort_distinct(rounded)
+    row = np.full(size, MAX_FLOAT, np.float32)
+    row[: len(distinct)] = distinct
+    return row
+
+
+def _sort_distinct(x: Array) -> Array:
+    """Return `np.unique(x)` for numbers without NaN, without that function's overhead."""
+    ordered = np.sort(x)
+    return np.concatenate([ordered[:1], ordered[1:][ordered[1:] != ordered[:-1]]])
 
 
 def _to_ranks(x: Float32) -> Int64:
-    return np.abs(x).view(np.int32).astype(np.int64) * np.where(x < 0, -1, 1)
+    size = np.abs(x).view(np.int32).astype(np.int64)
+    return np.where(x < 0, -size, size)
 
 
 def _from_ranks(ranks: Int64) -> Float32:

@@ -36,10 +36,9 @@ class Walker:
     def walk(self, trees: range, rows: slice, scores: Float64) -> Array:
         """Add some trees to the `scores` of some rows, and return the leaves that these reach: int32 [trees, rows]."""
         roots = self.kernels.forest.roots[trees.start : trees.stop, None]
-        starts = np.repeat(roots, len(scores), axis=1)
-        for nodes, tree in zip(starts, trees, strict=True):
-            if tree in self._earlier:
-                nodes += self._earlier[tree][rows]
+        starts = roots.repeat(len(scores), axis=1)
+        for tree in self._earlier.keys() & trees:
+            starts[tree - trees.start] += self._earlier[tree][rows]
         reached = self.kernels.walk(starts, self.values[rows], scores)
         if self._positions is not None and trees.start >= self._first_growing:
             growing = slice(trees.start - self._first_growing, trees.stop - self._first_growing)

@@ -1,6 +1,7 @@
 """Run a program's steps with the engine in C."""
 
 import ctypes
+import weakref
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import prod
@@ -26,6 +27,8 @@ MAX_INFERRED: Final = 96
 CACHED_NUMBERS: Final = 1 << 17
 #: Threads share the copying of an array with this many numbers.
 COPIED_IN_THREADS: Final = 1 << 16
+#: Between trainings, the engine points to no array of a rule.
+NO_RULE: Final = Rule()
 
 
 class NativeEngine:
@@ -68,13 +71,16 @@ class NativeEngine:
         for laid, result in zip(steps, results, strict=True):
             if laid.step.operator == "constant":
                 self._view(result, room, laid.shapes.result.size)[...] = laid.step.values
-        pairs = list(zip(about.weights[: len(spec.weights)], spec.weights, strict=True))
+        self._weights_in_c = about.weights[: len(spec.weights)]
+        pairs = list(zip(self._weights_in_c, spec.weights, strict=True))
         self._weights = [self._view(own.values, *tensor.shape) for own, tensor in pairs]
         self._gradients = [self._view(own.gradient, *tensor.shape) for own, tensor in pairs]
         self._gradient_scale = spec.plan[-1].gradient_scale
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
-        self._rule, self._rule_in_c = Rule(), about.rule.contents
+        self._rule, self._rule_in_c = NO_RULE, about.rule.contents
+        #: The arrays of the latest rules, with their addresses. Clients that train in turn share an optimiser's.
+        self._located: dict[tuple[int, str], tuple[weakref.ref[Float32], int]] = {}
         self._copies = list[Array]()
 
     def weight(self, place: int) -> Float32:
@@ -110,16 +116,11 @@ class NativeEngine:
     def following(self, rule: Rule) -> Iterator[None]:
         """See `Engine`."""
         arrays = rule.arrays()
-        for (place, name), array in arrays.items():
-            if array.dtype != np.float32 or not array.flags.c_contiguous or array.size != self._weights[place].size:
-                raise DataInvalid(
-                    f"{name} of weight {place} is {array.dtype} {list(array.shape)}: expected the weight's format"
-                )
         try:
-            self._follow(rule, {key: array.ctypes.data for key, array in arrays.items()})
+            self._follow(rule, {key: self._locate(key, array) for key, array in arrays.items()})
             yield
         finally:
-            self._follow(Rule(), dict.fromkeys(arrays))
+            self._follow(NO_RULE, dict.fromkeys(arrays))
 
     def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
         """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block, and never stored."""
@@ -174,9 +175,23 @@ class NativeEngine:
             self._copies.append(aligned_zeros((size,), np.uint8))
             self._library.network_make_copy(self._at, thread, self._copies[-1].ctypes.data)
 
+    def _locate(self, key: tuple[int, str], array: Float32) -> int:
+        """Return the address of one of `Rule.arrays`, or raise `DataInvalid` if it has another format than its weight."""
+        known = self._located.get(key)
+        if known is not None and known[0]() is array:
+            return known[1]
+        place, name = key
+        if array.dtype != np.float32 or not array.flags.c_contiguous or array.size != self._weights[place].size:
+            raise DataInvalid(
+                f"{name} of weight {place} is {array.dtype} {list(array.shape)}: expected the weight's format"
+            )
+        address = array.ctypes.data
+        self._located[key] = weakref.ref(array), address
+        return address
+
     def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
         for (place, name), address in addresses.items():
-            setattr(self._about.weights[place], name, address)
+            setattr(self._weights_in_c[place], name, address)
         self._rule, own, settings = rule, self._rule_in_c, {} if rule.optimizer is None else rule.optimizer.settings
         own.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
         own.pull, own.longest = rule.proximal_mu, rule.clip_norm or 0

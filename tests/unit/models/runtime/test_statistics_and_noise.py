@@ -1,10 +1,15 @@
 """Training steps of models with normalisation statistics and random numbers."""
 
+import math
+
 import numpy as np
 import pytest
 
-from edgetrain.contracts import ClientSettings
+from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
+from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.models.runtime.training_program import TrainingProgram
+from edgetrain.models.runtime.updates import make_update
 from tests.helpers.models.networks import BATCH, Exported, exported_of
 from tests.helpers.models.training import MOMENTUM, dropped, normalised
 
@@ -64,6 +69,29 @@ def test_noise_is_the_clients_own():
     first, again, other = (train(made, x, y, seed, **settings)["logits/kernel"] for seed in (1, 1, 2))
     np.testing.assert_array_equal(first, again)
     assert not np.allclose(first, other, rtol=1e-3)
+
+
+def test_an_update_from_a_full_batch_has_the_clients_own_noise():
+    made = exported_of("dropped", dropped)
+    program = TrainingProgram(made.program, made.spec)
+    x, y = examples(BATCH)
+    settings = ClientSettings(full_batch=True, learning_rate=1e-3)
+    form = NumberFormat(cohort_size=2, max_abs_delta=8, max_examples=100, fraction_bits=30)
+    terms = RoundTerms(
+        run_id="r",
+        round=2,
+        task="t",
+        settings=settings,
+        number_format=form,
+        max_examples=100,
+        max_update_norm=None,
+        seed=0,
+    )
+    assignment = Assignment(terms, "c", "0" * 64)
+    update = make_update(program, made.weights, x, y, assignment, deadline=math.inf)
+    trained = program.train(made.weights, x, y, settings, assignment.draws(), deadline=None).weights
+    wanted = trained["logits/kernel"] - made.weights["logits/kernel"]
+    np.testing.assert_array_equal(weights.decode(update.body)["logits/kernel"], wanted)
 
 
 def test_dropout_leaves_out_a_share_and_scales_the_rest():
