@@ -195,7 +195,7 @@ class TreesLearner(StandaloneLearner):
                     start.add_products(wanted, values[rows], targets, hessian * scaled, rest)
             if plan is not None:
                 kernels.add_terms(plan, reached, values[rows], terms, rest)
-        walker.save()
+        walker.update_cache()
         return BatchSums(sums, loss / len(y) if len(y) else None)
 
     def compute_next_model(self, model: Model, total: Int64, step: Step) -> dict[str, Array]:

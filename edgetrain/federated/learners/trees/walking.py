@@ -45,7 +45,7 @@ class Walker:
             self._positions[growing, rows] = reached - roots
         return reached
 
-    def save(self) -> None:
+    def update_cache(self) -> None:
         """Write the leaves that were reached in the growing trees to the cache, if there is one."""
         if self._cache is None or self._positions is None:
             return
