@@ -105,7 +105,7 @@ def resolve_task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> T
             labels=labels if isinstance(labels, Mapping | None) else tuple(labels),
             kind=given.kind,
             class_weight=given.class_weight,
-            thresholds=given.thresholds,
+            class_thresholds=given.thresholds,
             learner=given.learner,
             input_kind=given.input_kind,
             program_batch=given.program_batch,

@@ -176,7 +176,7 @@ def _function_of(metric: Any) -> Any:
         raise TaskInvalid(
             f"the model is compiled with {type(metric).__name__}(thresholds={thresholds}), and all metrics count the same predictions: "
             "expected the metric without that argument. A classifier's own thresholds apply to all of them, as in "
-            "thresholds = {1: 0.3} in the task's file or in `simulate`"
+            "class_thresholds = {1: 0.3} in the task's file, or thresholds={1: 0.3} in `simulate`"
         )
     if not isinstance(metric, keras.metrics.MeanMetricWrapper):
         raise TaskInvalid(

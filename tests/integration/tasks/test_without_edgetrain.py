@@ -50,10 +50,10 @@ def model():
     built.compile("sgd", {name: head[2] for name, head in heads.items()})
     return built
 """
-CLASSES = 'labels = ("a", "b", "c")\nlabel_column = "grade"\nthresholds = {"a": 0.05}\n'
+CLASSES = 'labels = ("a", "b", "c")\nlabel_column = "grade"\nclass_thresholds = {"a": 0.05}\n'
 NUMBERS = 'kind = "regression"\nlabels = ("wear", "cost")\n'
 LABELS = 'kind = "multilabel"\nlabels = ("rust", "leak")\n'
-TWO_CLASSES = 'labels = ("0", "1")\nlabel_column = "rust"\nthresholds = {"1": 0.3}\n'
+TWO_CLASSES = 'labels = ("0", "1")\nlabel_column = "rust"\nclass_thresholds = {"1": 0.3}\n'
 TASKS = {
     "trees-classes": PLAIN + TREES + CLASSES,
     "trees-dated-numbers": DATED + TREES + NUMBERS,
