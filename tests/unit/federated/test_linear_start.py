@@ -119,8 +119,16 @@ def test_inputs_far_outside_the_range_get_the_answer_at_its_end(offset, scale):
     answers = learner.infer(model, np.array([[-3e38], [1], [3e38]], np.float32))[:, 0].astype(float)
     lowest, middle, highest = (answers - offset) / scale
     assert middle == pytest.approx(1, abs=0.05)
-    assert 10 <= (x < lowest).sum() <= 40
-    assert 10 <= (x > highest).sum() <= 40
+    margin = (highest - lowest) / 7  # with 1,000 rows, each end has a fifth of the inner range's width
+    assert 10 <= (x < lowest + margin).sum() <= 40
+    assert 10 <= (x > highest - margin).sum() <= 40
+
+
+def test_a_small_table_continues_its_line_beyond_the_most_extreme_rows():
+    x = np.random.default_rng(0).normal(size=(150, 1))
+    learner = make_learner(1, **NEW)
+    model = train(learner, [make_batch(x, 2 * x)], 12)
+    assert learner.infer(model, np.array([[-3.5], [3.5]], np.float32))[:, 0] == pytest.approx([-7, 7], abs=0.3)
 
 
 @pytest.mark.parametrize("is_missing_later", [False, True])

@@ -35,6 +35,10 @@ ESTIMATES: Final = 4
 FIRST_PENALTY, MIN_PENALTY, MAX_PENALTY = 20.0, 0.1, 1e7
 #: A regression drops its terms if they gain less than this share of what the first trees gain. Later trees would have to undo them.
 MIN_GAIN: Final = 1 / 3
+#: A range leaves out a small group at each end, which is much of a small table. So it is widened by a share of its width: the share
+#: that MARGIN_GROUPS small groups have of the examples, up to MAX_MARGIN.
+MARGIN_GROUPS: Final = 20
+MAX_MARGIN: Final = 1.0
 #: The largest effect of a term, in units of the residuals' scale. Only false sums reach it.
 MAX_WEIGHT: Final = 1e4
 #: The variance of classes' gradients, relative to their Hessians. `MIN_CURVATURE` keeps it below 1.
@@ -102,7 +106,10 @@ class LinearStart:
     def choose_terms(self, total: Int64, counted: Counted) -> LinearPart:
         """Return the next round's terms: the numbers that have a range, and then the most frequent categories and gaps."""
         rows = [(0, CONSTANT, 0.0, 0.0, 1.0)]
-        for at, (low, high) in counted.ranges.items():
+        margin = min(MARGIN_GROUPS * counted.min_group / max(counted.examples, 1), MAX_MARGIN)
+        for at, (inner_low, inner_high) in counted.ranges.items():
+            low = inner_low - margin * (inner_high - inner_low)
+            high = inner_high + margin * (inner_high - inner_low)
             if max(abs(low), abs(high)) <= MAX_BOUND / 2 and high - low >= 2 * MIN_WIDTH:
                 rows.append((at, NUMBER, low, min(max(self.features[at].mean, low), high), high))
         codes, (counts, _) = self._codes, self._divide_sums(total)
