@@ -39,6 +39,8 @@ DOUBT_COST: Final = 10.0
 #: Until this round, and while the doubt is low, roots split without a gain. Two columns may matter only together.
 EXPLORING_ROUNDS: Final = 12
 LOW_DOUBT: Final = 0.5
+#: Such a split divides at most this many categories beyond two. The best subset of more would fit their noise.
+MAX_EXPLORED_FREEDOM: Final = 10
 
 
 @dataclass(frozen=True)
@@ -220,8 +222,9 @@ class Grower:
         if doubt > LOW_DOUBT and self.step.round >= EXPLORING_ROUNDS:
             return np.asarray(merit)
         is_root = by_leaf[:, 0] >= by_leaf[:, 0].max()
+        may_explore = is_root[leaf] & (freedom <= MAX_EXPLORED_FREEDOM)
         # These merits are tiny but positive, and keep their order.
-        return np.where(is_root[leaf] & (merit <= 0), 1e-3 * noise / (1 + np.abs(merit) / noise), merit)
+        return np.where(may_explore & (merit <= 0), 1e-3 * noise / (1 + np.abs(merit) / noise), merit)
 
 
 def _find_largest(merit: Float64, leaf: Array, leaves: int) -> Array:

@@ -189,9 +189,7 @@ class TreesLearner(StandaloneLearner):
             if plan is None and (start := self._start) is not None:
                 start.add_counts(values[rows], rest)
                 if wanted is not None:
-                    targets, hessian = start.compute_targets(
-                        forest, values[rows], current, y[rows], scales.residual_scale
-                    )
+                    targets, hessian = start.compute_targets(forest, values[rows], current, y[rows])
                     start.add_products(wanted, values[rows], targets, hessian * scaled, rest)
             if plan is not None:
                 kernels.add_terms(plan, reached, values[rows], terms, rest)
@@ -212,7 +210,7 @@ class TreesLearner(StandaloneLearner):
         if self._start is not None and (is_new or wanted is not None):
             counted = self._count_groups(labels, grid, counts, step)
             if wanted is not None and counted.examples >= step.min_group:
-                forest = replace(forest, linear=self._start.solve(forest, wanted, rest, counted, scales.residual_scale))
+                forest = replace(forest, linear=self._start.solve(forest, wanted, rest, counted))
             tensors |= self._start.choose_terms(rest, counted).to_tensors(WORK + LINEAR)
         grid, candidates = grid.copy(), candidates.copy()
         for row, at in enumerate(self._counted[: len(counts)]):

@@ -39,7 +39,7 @@ MIN_GAIN: Final = 1 / 3
 #: that MARGIN_GROUPS small groups have of the examples, up to MAX_MARGIN.
 MARGIN_GROUPS: Final = 20
 MAX_MARGIN: Final = 1.0
-#: The largest effect of a term, in units of the residuals' scale. Only false sums reach it.
+#: The largest effect of a term, in units of the labels' deviation. Only false sums reach it.
 MAX_WEIGHT: Final = 1e4
 #: The variance of classes' gradients, relative to their Hessians. `MIN_CURVATURE` keeps it below 1.
 CLASS_NOISE: Final = 0.8
@@ -86,17 +86,16 @@ class LinearStart:
         products = (factors @ factors.T)[np.triu_indices(len(factors))]
         self._divide_sums(sums)[1][: len(products)] += products.astype(np.int64)
 
-    def compute_targets(
-        self, forest: Forest, values: Float32, scores: Float64, y: Float32, scale: Float32
-    ) -> tuple[Float64, Float64]:
-        """Return the linear part's scores after Newton's step, divided by `scale`, and each example's Hessian."""
+    def compute_targets(self, forest: Forest, values: Float32, scores: Float64, y: Float32) -> tuple[Float64, Float64]:
+        """Return the linear part's scores after Newton's step, in units of the labels' deviation, and each example's Hessian."""
         gradient, hessian, _ = self.objective.differentiate(scores, y)
         if not self.objective.has_numbers:
             hessian = np.maximum(hessian, MIN_CURVATURE * np.abs(gradient))
         targets = -gradient / hessian
         if forest.linear is not None:
             forest.linear.add_scores(values, targets)
-        return targets / scale, hessian[:, 0]
+        # The residuals' own scale would not do: after a good fit, it is so small that the scores exceed `MAX_FACTOR`.
+        return targets / forest.deviation, hessian[:, 0]
 
     def count_room(self, sums: Int64) -> int:
         """Return the most terms whose products fit into these sums."""
@@ -117,8 +116,8 @@ class LinearStart:
         rows += [(*codes[at], 0.0, 0.0, 1.0) for at in frequent]
         return LinearPart.from_rows(rows[: self.count_room(total)], self.objective.outputs)
 
-    def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted, scale: Float32) -> LinearPart:
-        """Return a forest's next linear part: the terms that rest on enough examples. The targets were divided by `scale`."""
+    def solve(self, forest: Forest, terms: LinearPart, total: Int64, counted: Counted) -> LinearPart:
+        """Return a forest's next linear part: the terms that rest on enough examples."""
         size = len(terms.code)
         means, centred, hessian = self._read_products(total, size)
         variance = centred.diagonal()[:size] / hessian
@@ -134,13 +133,13 @@ class LinearStart:
         solved = _fit_ridge(matrix, right, squares, groups, counted.examples, hessian / counted.examples)
 
         weight, gain = np.zeros(terms.weight.shape), np.zeros(size)
-        gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * len(scale))
+        gain[kept] = np.maximum(sum_in_order(solved * right), 0) / (counted.examples * self.objective.outputs)
         if self.objective.has_numbers and gain.cumsum()[-1] < MIN_GAIN * forest.gain.cumsum()[-1]:
             kept = kept[:0]
         else:
             weight[kept] = solved / spread
         weight[0] = means[size:] - multiply(means[:size, None], weight)[0]
-        weight = np.clip(np.clip(weight, -MAX_WEIGHT, MAX_WEIGHT) * scale, -MAX_BOUND, MAX_BOUND)
+        weight = np.clip(np.clip(weight, -MAX_WEIGHT, MAX_WEIGHT) * forest.deviation, -MAX_BOUND, MAX_BOUND)
         return replace(terms, weight=to_float32(weight), gain=to_float32(gain)).select(np.append(0, kept))
 
     def _read_products(self, total: Int64, terms: int) -> tuple[Float64, Float64, float]:
