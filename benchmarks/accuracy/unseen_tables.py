@@ -30,7 +30,7 @@ TEST_SHARE: Final = 0.3
 PEERS: Final = ("linear", "boosted")
 
 
-class UnseenTable(NamedTuple):
+class Source(NamedTuple):
     """A table's label column, and the columns that a person leaves out because they show the label or repeat another."""
 
     label: str
@@ -40,18 +40,18 @@ class UnseenTable(NamedTuple):
 
 
 TABLES: Final = {
-    "Caravan": UnseenTable("Purchase", has_rare_class=True),
-    "lending_club": UnseenTable("Class", has_rare_class=True),
-    "headInjury": UnseenTable("clinically.important.brain.injury", has_rare_class=True),
-    "nassCDS": UnseenTable("dead", has_rare_class=True, dropped=("injSeverity", "caseid")),
-    "attrition": UnseenTable("Attrition"),
-    "credit_data": UnseenTable("Status"),
-    "OJ": UnseenTable("Purchase"),
-    "HMDA": UnseenTable("deny"),
-    "concrete": UnseenTable("compressive_strength", has_classes=False),
-    "SaratogaHouses": UnseenTable("price", has_classes=False),
-    "deliveries": UnseenTable("time_to_delivery", has_classes=False),
-    "hotel_rates": UnseenTable("avg_price_per_room", has_classes=False, dropped=("arrival_date",)),
+    "Caravan": Source("Purchase", has_rare_class=True),
+    "lending_club": Source("Class", has_rare_class=True),
+    "headInjury": Source("clinically.important.brain.injury", has_rare_class=True),
+    "nassCDS": Source("dead", has_rare_class=True, dropped=("injSeverity", "caseid")),
+    "attrition": Source("Attrition"),
+    "credit_data": Source("Status"),
+    "OJ": Source("Purchase"),
+    "HMDA": Source("deny"),
+    "concrete": Source("compressive_strength", has_classes=False),
+    "SaratogaHouses": Source("price", has_classes=False),
+    "deliveries": Source("time_to_delivery", has_classes=False),
+    "hotel_rates": Source("avg_price_per_room", has_classes=False, dropped=("arrival_date",)),
 }
 
 
@@ -72,7 +72,7 @@ def score_classifier(truth: Array, probabilities: Array, classes: Array) -> Scor
     )
 
 
-def score_edgetrain(table: UnseenTable, train: pd.DataFrame, test: pd.DataFrame, seed: int, model: str) -> Scores:
+def score_edgetrain(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed: int, model: str) -> Scores:
     """Score a federation with the task that Edgetrain generates. Only its last round is used, so the test rows choose nothing."""
     options: dict[str, Any] = {"model": "trees"} if model == "trees" else {}
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
@@ -96,7 +96,7 @@ def score_edgetrain(table: UnseenTable, train: pd.DataFrame, test: pd.DataFrame,
     return score_classifier(truth, probabilities, np.array(answers.classes))
 
 
-def score_peer(table: UnseenTable, train: pd.DataFrame, test: pd.DataFrame, seed: int, model: str) -> Scores:
+def score_peer(table: Source, train: pd.DataFrame, test: pd.DataFrame, seed: int, model: str) -> Scores:
     """Score one of scikit-learn's `PEERS` with its defaults. It predicts a rare class from that class's share on."""
     estimators = {
         ("linear", True): LogisticRegression(max_iter=5_000),

@@ -90,7 +90,7 @@ def find_version_folder(folder: Path) -> Path:
     return found[0].parent
 
 
-def read_task_of(folder: Path) -> str | None:
+def read_task_name(folder: Path) -> str | None:
     """Return the task whose model is in a folder, or None if it has no model."""
     found = _parse(folder / keys.SPEC_FILE, TaskSpec) or _parse(folder / keys.MANIFEST_FILE, Manifest)
     return None if found is None else found.task
@@ -98,7 +98,7 @@ def read_task_of(folder: Path) -> str | None:
 
 def find_own_files(folder: Path) -> dict[str, str]:
     """Return the checksums of a folder's files that Edgetrain has written, and that are unchanged since."""
-    recorded = read_record_of(folder)
+    recorded = read_checksums(folder)
     if recorded is None:
         recorded = _guess_earlier_record(folder)
     return {name: sha256 for name, sha256 in recorded.items() if _has_content(folder / name, sha256)}
@@ -111,7 +111,7 @@ def list_staying_files(folder: Path, staged: Path) -> list[str]:
     return [*own] if all(own.get(name) == defining.get(name) for name in DEFINING_FILES) else []
 
 
-def read_record_of(folder: Path) -> dict[str, str] | None:
+def read_checksums(folder: Path) -> dict[str, str] | None:
     """Return the checksums with which a folder's files were written, by relative path. None: it has no record.
 
     Raises:
@@ -132,9 +132,9 @@ def read_record_of(folder: Path) -> dict[str, str] | None:
 
 def _spare_users_files(folder: Path, update: FolderUpdate) -> None:
     """Decide what an update removes, or refuse it. This runs while the folder is locked, so another saver cannot come between."""
-    staged = read_record_of(update.staged) or {}
+    staged = read_checksums(update.staged) or {}
     own = find_own_files(folder)
-    if read_record_of(folder) is None and read_task_of(folder) is not None:
+    if read_checksums(folder) is None and read_task_name(folder) is not None:
         # Earlier releases kept no checksum of these, and replaced them with each download.
         own |= _hash_present(folder, (name for name in (keys.KERAS_FILE, keys.ONNX_FILE) if name in staged))
     others = (name for name in (*staged, *PARTS) if name not in own and name not in update.obsolete)
@@ -165,7 +165,7 @@ def _refuse_users_files(folder: Path, names: Iterable[str]) -> None:
 
 def _guess_earlier_record(folder: Path) -> dict[str, str]:
     """Return the files of a model that an earlier release has written, by its manifest, or else by their names."""
-    if read_task_of(folder) is None:
+    if read_task_name(folder) is None:
         return {}
     names = [*PARTS, EXPORTED_FILE, *(f"{EXPORT_FOLDER}/{name}" for name in _list_earlier_export(folder))]
     if (folder / keys.ONNX_SPEC_FILE).is_file():

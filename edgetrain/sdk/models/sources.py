@@ -26,8 +26,8 @@ from edgetrain.sdk.models.saved_files import (
     PARTS,
     find_own_files,
     find_version_folder,
-    read_record_of,
-    read_task_of,
+    read_checksums,
+    read_task_name,
 )
 from edgetrain.sdk.models.saving import Format, ModelSource, save_model
 from edgetrain.sdk.models.staged_models import StagedModel
@@ -124,7 +124,7 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
     """
     version = find_version_folder(folder)
     task = None if typed is None else partial(session.task, typed)
-    name = read_task_of(version)
+    name = read_task_name(version)
     if task is None and name in task_names() and not (version / keys.ARCHITECTURE_FILE).is_file():
         task = partial(session.task, name)  # an installed task needs no file
     trainer = None
@@ -149,7 +149,7 @@ def open_saved_folder(session: "Session", folder: Path, typed: str | None) -> Mo
 def _list_saved_files(folder: Path, version: Path) -> dict[str, tuple[Path, str | None]]:
     """Return the files that belong to a saved model by name, with the checksums that they have to have. The user's files are left out."""
     checksums: dict[str, str | None] = {**find_own_files(folder)}
-    checksums |= {name: sha256 for name, sha256 in (read_record_of(folder) or {}).items() if name in PARTS}
+    checksums |= {name: sha256 for name, sha256 in (read_checksums(folder) or {}).items() if name in PARTS}
     files = {name: (folder / name, sha256) for name, sha256 in checksums.items()}
     shared = folder.resolve().parent.parent if folder.resolve().parent.name == "clients" else None
     architectures = [] if shared is None else [shared / keys.ARCHITECTURE_FILE]

@@ -42,6 +42,8 @@ LINES = {
     for name, line in command_lines(typer.main.get_command(app))
     if name not in WITHOUT_RIGHTS | FOR_NEW_TASKS
 }
+# Its argument names the task. The option --task is only for a saved folder.
+LINES["models download"] = ("models", "download", "Digits")
 
 
 def test_the_walk_finds_the_commands() -> None:

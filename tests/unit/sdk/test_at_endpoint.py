@@ -1,6 +1,6 @@
 """`deployment.predict` gives the answers of `edgetrain.predict`, in as many requests as it takes."""
 
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -40,8 +40,10 @@ class Served:
         there, here = self.predict(data), edgetrain.predict(self.folder, data)
         np.testing.assert_allclose(there.values, here.values, rtol=1e-6, atol=1e-6)
         assert there.lines.tolist() == here.lines.tolist()
-        same = {"values": None, "lines": None}
-        assert replace(there, **same) == replace(here, **same, version=1)
+        # `==` would compare only the answers, as for arrays.
+        same = {"values": None, "lines": None, "row_index": None}
+        assert astuple(replace(there, **same)) == astuple(replace(here, **same, version=1))
+        np.testing.assert_array_equal(there.row_index, here.row_index)
         return there
 
 

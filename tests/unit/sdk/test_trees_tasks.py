@@ -198,6 +198,7 @@ def test_a_task_that_is_named_after_another_keeps_its_edits(edit):
     assert derived == edited
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("edit", "thresholds"),
     [
@@ -220,6 +221,7 @@ def test_trees_get_thresholds_for_the_class_weights_of_an_earlier_file(edit, thr
     )
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("options", "model", "is_named"),
     [

@@ -305,7 +305,7 @@ def test_the_limit_counts_the_folders_of_classes_and_a_class_without_any_name_is
     [((0.26, 0.74), [1]), ((0.24, 0.76), []), ((0.2, 0.55, 0.15, 0.1), [1]), ((0.55, *[0.15] * 3), [])],
 )
 def test_a_class_is_doubtful_if_the_next_one_is_close(probabilities, doubtful):
-    answers = SimpleNamespace(values=np.array([probabilities]))
+    answers = SimpleNamespace(values=np.array([probabilities]), interface=SimpleNamespace(thresholds=None))
     assert [one.label for one in find_doubtful_class(answers)] == doubtful
 
 

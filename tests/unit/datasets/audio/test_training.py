@@ -31,6 +31,7 @@ TASK = SimpleNamespace(
     x=TensorSpec(name="x", shape=(16_000,)),
     y=(TensorSpec(name="y", shape=()),),
     x_range=None,
+    output_heads=(),
     preprocessing={INPUT_KIND: Sound(copies=2).to_json()},
 )
 
