@@ -1,5 +1,7 @@
 """Options that several commands share."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
@@ -8,7 +10,7 @@ import typer
 
 from edgetrain.common.text.paths import from_home
 from edgetrain.deployment.naming import COCO_VARIABLE, STACK_VARIABLE
-from edgetrain.errors import UsageError
+from edgetrain.errors import CloudNotRunning, ModelNotFound, NotDeployed, TaskNotFound, UsageError
 from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
 
 
@@ -103,7 +105,8 @@ ThresholdOption = Annotated[
     list[str] | None,
     typer.Option(
         metavar="CLASS=P",
-        help="Answer this class from this probability on, such as fails=0.1. Repeat it for further classes.",
+        help="A class's threshold, such as fails=0.1; repeat it for others. The class with the largest probability / threshold is "
+        "answered, so one of two classes from its threshold on.",
         show_default="the version's",
     ),
 ]
@@ -128,3 +131,15 @@ def is_model_folder(model: str) -> bool:
         raise UsageError(f"{model} does not exist: expected the folder of `simulate --save` or `models download`")
     has_model = any((folder / name).exists() for name in ("model.tflite", "task.json")) or (folder / "models").is_dir()
     return folder.is_dir() and ("/" in model or has_model)
+
+
+@contextmanager
+def naming_missing_folder(model: str) -> Iterator[None]:
+    """If a `ModelArgument` is taken for a task and leads nowhere, add to the error that it is no model's folder either."""
+    try:
+        yield
+    except (CloudNotRunning, NotDeployed, ModelNotFound, TaskNotFound) as error:
+        has_cloud = isinstance(error, ModelNotFound | TaskNotFound)
+        if ".py" in model or (has_cloud and not from_home(model).is_dir()):
+            raise
+        raise type(error)(f"there is no folder {model} with a model, and {error}") from error

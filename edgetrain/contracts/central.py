@@ -161,6 +161,8 @@ class TrainingRecord(Contract):
     archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
     #: The model for which a detector's images were imported.
     model: str | None = Field(default=None, exclude_if=lambda model: model is None)
+    #: The live version at the start. ScoreModel needs it if it was only rolled out, because that step may not read roll-outs.
+    live_version: int | None = Field(default=None, exclude_if=lambda version: version is None)
 
 
 class StartedTraining(Contract):
@@ -202,7 +204,7 @@ class ScoredModel(Contract):
     remarks: tuple[str, ...] = Field(
         default=(),
         exclude_if=lambda remarks: not remarks,
-        description="What has become of the base version's thresholds.",
+        description="What has become of the thresholds of the live or the base version.",
     )
 
 

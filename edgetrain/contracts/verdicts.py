@@ -108,3 +108,4 @@ class Comparison(Document):
     is_worse: bool = False
     summary: str
     interface_change: InterfaceChange | None = optional("Set if its input or its classes differ.")
+    threshold_change: str | None = optional("Set if its thresholds differ. The `summary` ends with these sentences.")

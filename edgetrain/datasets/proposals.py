@@ -279,9 +279,12 @@ def explain_settings(survey: TableSurvey, *, can_learn: bool, can_keep: bool) ->
         content += f" (use --learn {other} to change it)"
     reasons = [f"{label}.", f"{content}."]
     if has_rare_classes(survey.counts):
+        rule = "a rare class is predicted once its probability reaches about its share"
+        if len(survey.classes) > 2:
+            rule = "the class with the largest probability divided by its share is predicted"
         reasons.append(
-            f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced accuracy, and a "
-            "rare class is predicted once its probability reaches about its share. For fewer false alarms, raise its `class_thresholds`."
+            f"{max(survey.counts):,} of {survey.rows:,} rows have one class, so the first metric is the balanced accuracy, and "
+            f"{rule}. For fewer false alarms, raise its `class_thresholds`."
         )
     reasons.extend(
         f"The words of {one.name} are hashed into {one.buckets:,} inputs. More `buckets` tell more words apart, and take more memory."

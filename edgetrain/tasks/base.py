@@ -108,7 +108,7 @@ class Task(ABC):
     output_heads: ClassVar[tuple[Head, ...]] = ()
     #: For classes: their weights in the loss, by name or number as in Keras's `fit`, or `balanced`.
     class_weight: ClassVar[Any] = None
-    #: For classes: the probability from which each is predicted, by name or number. Those left out share the rest of 1.
+    #: For classes: thresholds by name or number; those left out share the rest of 1. The largest probability / threshold wins.
     class_thresholds: ClassVar[Any] = None
     #: For a regression: the scale of its labels, with which it learns as if they were standardised.
     label_scale: ClassVar[LabelScale | None] = None

@@ -49,6 +49,8 @@ FOLLOWED: Final = {
         "probabilities.py: --{}",
         "probabilities.py: evaluate",
         "probabilities.py: models choose-thresholds",
+        "threshold_changes.py: --version",
+        "threshold_changes.py: models choose-thresholds {}",
         "verdicts.py: evaluate --data",
     ),
     "integration/devices/test_from_a_sample.py::test_four_commands_and_two_on_each_device_lead_to_answers": (

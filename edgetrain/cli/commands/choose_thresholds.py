@@ -35,6 +35,9 @@ def choose_thresholds(
 ) -> None:
     """Publish a classifier's weights with other thresholds, as a new version. Nothing is trained, and nothing goes live.
 
+    The class with the largest probability / threshold is answered, so one of two classes from its threshold on. Classes that you
+    leave out share the rest of 1.
+
     `edgetrain models show` lists what each threshold finds. The new ones are measured on the imported test set, unless that would
     cost privacy.
     """

@@ -10,7 +10,7 @@ from edgetrain.cli import console
 from edgetrain.cli.display.verdicts import show_evaluation
 from edgetrain.cli.numbers import parse_version
 from edgetrain.cli.option_tables import with_measuring_options
-from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder
+from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder, naming_missing_folder
 from edgetrain.common.phases import showing_progress
 from edgetrain.datasets.options import DataOptions
 from edgetrain.errors import UsageError
@@ -68,16 +68,17 @@ def evaluate(
         with showing_progress(console.note):
             document = evaluate_folder(model, files, thresholds=threshold or None)
     else:
-        document = deployment.evaluate(
-            model,
-            version=version or None,
-            data=files,
-            sites=sites,
-            devices=devices,
-            secure_aggregation=secure_aggregation or None,
-            device_wait_seconds=device_wait,
-            thresholds=threshold or None,
-        )
+        with naming_missing_folder(model):
+            document = deployment.evaluate(
+                model,
+                version=version or None,
+                data=files,
+                sites=sites,
+                devices=devices,
+                secure_aggregation=secure_aggregation or None,
+                device_wait_seconds=device_wait,
+                thresholds=threshold or None,
+            )
     if as_json:
         console.emit(document)
         return

@@ -12,7 +12,7 @@ from edgetrain.cli.commands import choose_thresholds, import_pretrained, promote
 from edgetrain.cli.display import int8, scores
 from edgetrain.cli.display.verdicts import note_trades, note_verdict
 from edgetrain.cli.groups import new_group
-from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder
+from edgetrain.cli.options import ModelArgument, TaskArgument, VersionOption, is_model_folder, naming_missing_folder
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import printable
 from edgetrain.errors import DataInvalid, UsageError
@@ -216,9 +216,10 @@ def download(
     elif task is not None:
         raise UsageError(f"--task is for a saved folder, and {model} is a task: give the task's file in its place")
     else:
-        done = deployment.models.download(
-            model, out, version=version, format=format_.value, client=client, pictures=pictures, columns=columns
-        )
+        with naming_missing_folder(model):
+            done = deployment.models.download(
+                model, out, version=version, format=format_.value, client=client, pictures=pictures, columns=columns
+            )
     if as_json:
         console.emit(done)
         return
@@ -232,9 +233,9 @@ def download(
 
 def _names_saved_folder(model: str) -> bool:
     """Return whether a `ModelArgument` is a saved folder. A name means the task if its folder has that task's earlier download."""
-    from edgetrain.sdk.models.saved_files import read_task_of
+    from edgetrain.sdk.models.saved_files import read_task_name
 
-    return is_model_folder(model) and ("/" in model or read_task_of(from_home(model)) not in (model, None))
+    return is_model_folder(model) and ("/" in model or read_task_name(from_home(model)) not in (model, None))
 
 
 @group.command()

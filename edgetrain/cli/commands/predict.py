@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
-from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder
+from edgetrain.cli.options import ModelArgument, ThresholdOption, is_model_folder, naming_missing_folder
 from edgetrain.clients.device.home import belongs_to_device
 from edgetrain.common.text.paths import from_home
 from edgetrain.common.text.printable import shortened
@@ -82,7 +82,8 @@ def predict(
     if is_folder:
         batches = predictions.predict_in_batches(folder, rows, threshold or None)
     else:
-        batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
+        with naming_missing_folder(model):
+            batches = deployment.models.predict_in_batches(model, rows, version=version, thresholds=threshold or None)
     if as_json:
         batches = [found := predictions.join_predictions(batches)]
     # Nothing is printed before the whole input has been read: an error refuses all of it.

@@ -3,13 +3,16 @@
 import math
 from collections.abc import Mapping, Sequence
 from numbers import Real
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 
 from edgetrain.common.text.classes import Classes
 from edgetrain.contracts.probabilities import THRESHOLD_DIGITS
 from edgetrain.errors import TaskInvalid
+
+#: How far the thresholds of all classes may add up to more or less than 1: as far as rounding each to two digits can take them.
+SUM_TOLERANCE: Final = 0.05
 
 
 def number_classes(setting: str, given: Any, labels: Sequence[str], expected: str) -> dict[int, Any]:
@@ -43,7 +46,7 @@ def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "threshol
     The result is None if all are equal: then the most likely class is predicted, as without thresholds. Messages name the `setting`.
 
     Raises:
-        TaskInvalid: a class or a threshold is invalid, or nothing is left for the other classes.
+        TaskInvalid: a class or a threshold is invalid, nothing is left for the other classes, or those of all do not add up to 1.
     """
     stated = number_classes(setting, given, labels, 'probabilities by class, such as {"fails": 0.04}')
     for number, value in stated.items():
@@ -56,7 +59,12 @@ def parse_thresholds(given: Any, labels: Sequence[str], setting: str = "threshol
     if others and round(total, THRESHOLD_DIGITS) >= 1:
         raise TaskInvalid(
             f"{setting} add up to {total:g}, which leaves nothing for the class {others[0]!r}: "
-            "expected a sum below 1, or a threshold for every class"
+            "expected a sum below 1, or thresholds for all classes with a sum of 1"
+        )
+    if not others and abs(total - 1) > SUM_TOLERANCE:
+        raise TaskInvalid(
+            f"{setting} add up to {total:g} for all classes: expected a sum of 1, because only their ratios decide; "
+            "or leave out one class, which then gets the rest"
         )
     share = float(f"{(1 - total) / max(len(others), 1):.{THRESHOLD_DIGITS}g}")
     thresholds = tuple(float(stated.get(number, share)) for number in range(len(labels)))

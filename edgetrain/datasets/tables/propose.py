@@ -50,7 +50,7 @@ def propose_task(request: TaskRequest) -> Proposal:
         survey = describe_tables(tables, public)
         refine = partial(_add_statistics, request, survey, public)
     tables.forget()
-    reasons = explain_settings(survey, can_learn=True, can_keep=True)
+    reasons = [*survey.far_values, *explain_settings(survey, can_learn=True, can_keep=True)]
     if survey.is_log:
         reasons.append(LOOKS_LIKE_LOG)
     # Trees take no noise, for which public values are given, and they do worse on free text.
@@ -69,6 +69,7 @@ def _propose_from_sample(request: TaskRequest, tables: Tables) -> Proposal:
     label, _, *others = explain_settings(survey, can_learn=True, can_keep=True)
     content = explain_label(survey, request.classes, is_scaled=not has_trees)
     reasons = [label, content, *explain_columns(survey, survey.columns.columns), *condense(others), why]
+    reasons += survey.far_values
     if not has_trees and survey.columns.locate_numbers():
         reasons.append(
             "A network needs the rough scale: if a column's range is several times the sample's, give it --bounds."

@@ -1,7 +1,7 @@
 """Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
 
 import shlex
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
@@ -16,6 +16,7 @@ from edgetrain.common.text.names import listed, plain
 from edgetrain.common.text.remarks import Remarks
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.holdout.neighbours import is_log
+from edgetrain.datasets.tables.far_values import ColumnEnds
 from edgetrain.datasets.tables.files import Tables
 from edgetrain.errors import DataFileInvalid
 from edgetrain.inputs.tables.cells import clip_to_float32, distinct, is_number, read_cell_text
@@ -78,6 +79,8 @@ class TableSurvey:
     #: The columns that the user has described, and those of the others that have only one value.
     declared: tuple[str, ...] = ()
     constant: tuple[str, ...] = ()
+    #: Notes on cells that spoil a network's scale of their column. They quote the cells, so they never belong in a task's file.
+    far_values: tuple[str, ...] = ()
 
 
 def survey_tables(
@@ -99,6 +102,7 @@ def survey_tables(
     options, surveys, left_out = tables.options, list[ColumnSurvey](), dict[str, str]()
     labels, why_column, owners, spellings = ColumnSurvey(options.label_column or ""), "", set[str](), set[str]()
     counts, unlike_label, is_logged = Counter[str](), set[str](), False
+    ends = defaultdict[str, ColumnEnds](ColumnEnds)
     reading = replace(options.reading, names=() if options.label_column else USUAL)
     for client, table in tables.read(reading, Remarks()):
         owner, ignored, kept = tables.places(table)
@@ -124,6 +128,8 @@ def survey_tables(
         owners |= {client} if owner is None else {*map(read_cell_text, distinct(table.columns[owner])[0])}
         place = table.place(labels.name, label_remedy())
         labels.add(table, place)
+        if not has_trees:
+            ends[labels.name].add(table, place, labels)
         if len(labels.texts) <= REMEMBERED:
             texts, codes = index_words(table, place)
             for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
@@ -133,6 +139,8 @@ def survey_tables(
         for survey in track(f"Examining {table.name}", surveys, len(surveys)):
             at = table.place(survey.name, "the columns of the first table, or --ignore-column")
             survey.add(table, at, clients)
+            if not has_trees:
+                ends[survey.name].add(table, at, survey)
             if survey.is_kept or survey.is_text or not have_equal_cells(table, at, place):
                 unlike_label.add(survey.name)
     if not labels.values:
@@ -154,6 +162,9 @@ def survey_tables(
     classes, why = infer_classes(labels, spellings, learned, min_classes=1 if is_sample else 2)
     if not classes:
         labels.check_sizes()
+    scaled = [one.name for one in encoding.columns if isinstance(one, Number) and one.name not in described]
+    if not classes and plain(labels.name) not in (declared or {}):
+        scaled.append(labels.name)
     return TableSurvey(
         labels.name,
         why_column,
@@ -176,6 +187,7 @@ def survey_tables(
         is_weighted=table.find(SAMPLE_WEIGHT) not in (None, place, *ignored),
         declared=tuple(described),
         constant=tuple(one.name for one in surveys if len(one.texts) == 1 and one.name not in described),
+        far_values=tuple(filter(None, (ends[name].describe_far_values() for name in scaled))),
     )
 
 

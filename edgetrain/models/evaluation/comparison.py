@@ -188,7 +188,7 @@ def warn_beside_verdict(manifest: Manifest) -> str | None:
 def warn_about(
     manifest: Manifest, comparison: Comparison | None = None, onnx_caveats: Sequence[str] = ()
 ) -> str | None:
-    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats, and its change of interface."""
+    """Return the warning with which a version goes live: its verdict's, that it is worse, its caveats, and what it changes."""
     verdict = append_caveats(verdict_on(manifest), onnx_caveats)
     warnings = [] if verdict is None or verdict.warning is None else [verdict.warning]
     if comparison is not None and comparison.is_worse:
@@ -201,6 +201,8 @@ def warn_about(
         ]
     if (results := read_quality_of(manifest)) is not None:
         warnings += list_omission_advice(results.omissions, manifest.task)
+    if comparison is not None and comparison.threshold_change is not None and not comparison.is_worse:
+        warnings.append(comparison.threshold_change)  # otherwise the summary has it
     if comparison is not None and comparison.interface_change is not None:
         warnings.append(comparison.interface_change.summary)
     return " ".join(warnings) or None

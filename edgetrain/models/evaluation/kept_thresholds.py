@@ -14,6 +14,18 @@ class KeptThresholds(NamedTuple):
     notes: tuple[str, ...] = ()
 
 
+def choose_predecessor(base: Manifest | None, live: Manifest | None) -> Manifest | None:
+    """Return the version whose thresholds a training may keep: the `live` one if an operator has chosen them, or else its `base`.
+
+    A base that is newer than the live version, and has an operator's thresholds too, shows the later choice.
+    """
+    if live is None or TASK_THRESHOLDS not in live.lineage:
+        return base
+    if base is not None and TASK_THRESHOLDS in base.lineage and base.version > live.version:
+        return base
+    return live
+
+
 def keep_thresholds(base: Manifest, own: TaskSpec, spec: TaskSpec) -> KeptThresholds:
     """Return what becomes of the thresholds of version `base`, whose spec is `own`, in a new version of the task with this `spec`."""
     of_task = name_thresholds(spec.labels, spec.thresholds)

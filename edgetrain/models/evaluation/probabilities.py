@@ -12,6 +12,10 @@ from edgetrain.contracts.verdicts import Verdict
 #: The most classes whose thresholds a sentence names.
 MAX_NAMED_CLASSES: Final = 4
 TRADE_COLUMNS: Final = ("threshold", "finds", "false alarms", "precision", "")
+RATIO_RULE: Final = (
+    "The model answers the class with the largest probability divided by its threshold, "
+    "so a class that reaches its threshold can still lose to another."
+)
 NEXT_STEP: Final = (
     "For more finds or fewer false alarms, try another with `--threshold`, "
     "and publish it with `edgetrain models choose-thresholds`."
@@ -32,10 +36,7 @@ def describe_thresholds(thresholds: Mapping[str, float], rare: str | None = None
         return f'It answers "{label}" from a probability of {format_threshold(thresholds[label])} on.'
     named = [f'{format_threshold(value)} for "{name}"' for name, value in thresholds.items()]
     ending = ", and no lower ones for the others" if len(named) > MAX_NAMED_CLASSES else ""
-    return (
-        "It answers the class with the largest probability divided by its threshold: "
-        f"{', '.join(named[:MAX_NAMED_CLASSES])}{ending}."
-    )
+    return f"Its thresholds are {', '.join(named[:MAX_NAMED_CLASSES])}{ending}. {RATIO_RULE}"
 
 
 def list_threshold_remarks(thresholds: Mapping[str, float], found: Assessment | None) -> tuple[str, ...]:

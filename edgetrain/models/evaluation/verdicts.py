@@ -45,7 +45,8 @@ UNMEASURED_THRESHOLDS: Final = (
     "Its thresholds were not measured: `edgetrain evaluate --data` shows what they find in files of your own."
 )
 CHOSEN_THRESHOLDS: Final = (
-    "An operator has chosen its thresholds. Versions that continue from it keep them, until the task's own change."
+    "An operator has chosen its thresholds. "
+    "Versions that replace it or continue from it keep them, until the task's own change."
 )
 
 #: The caveats of an imported simulation.

@@ -9,6 +9,7 @@ from edgetrain.contracts import DataIndex, Manifest
 from edgetrain.contracts.verdicts import Comparison, InterfaceChange
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.models.evaluation.comparison import allows_change, compare_metrics, find_test_data
+from edgetrain.models.evaluation.threshold_changes import add_threshold_change
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.state.comparisons import read_comparison
@@ -60,7 +61,7 @@ def compare_on_same_data(
         caveats += index.earlier_caveats
     of_new, of_old = (of_owner, of_other) if owner is new else (of_other, of_owner)
     found = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=caveats)
-    return found.model_copy(update={"interface_change": change})
+    return add_threshold_change(found.model_copy(update={"interface_change": change}), new, old)
 
 
 def announce_change(

@@ -30,6 +30,7 @@ from edgetrain.inputs.encoders import EncodedInputs, InputEncoder
 from edgetrain.inputs.examples import SPAN_FIELDS
 from edgetrain.inputs.tables.cells import is_number
 from edgetrain.models.detection.detections import Detection
+from edgetrain.models.evaluation.probabilities import RATIO_RULE
 from edgetrain.models.evaluation.verdicts import find_rare_class
 from edgetrain.models.inference.answers import Answers
 from edgetrain.models.inference.outliers import Outliers, describe_outliers, join_outliers
@@ -64,7 +65,8 @@ class Predictions:
             has its own: [rows, *steps, labels].
         classes: The predicted class of each row; None if a row has no single class. It is empty for silence.
         lines: The number of each row in its table's file; otherwise counted from 0.
-        notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers.
+        notes: The rows, columns and files that were left out, the gaps that were filled, unknown categories, and outliers;
+            and the rule of the thresholds, if a class has reached its own and was not answered.
         files: The file of each row, if they are images' files or in several files. Several recordings' bytes are numbered from 0.
         objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
         version: The version that answered, unless the model was a downloaded folder or a simulation's.
@@ -225,7 +227,7 @@ def predict(
         rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
             `.npz` file; the file or the bytes of an image or a sound, or a list of them; or a folder of such files. It needs no labels.
         thresholds: A classifier's, in place of its own: `{"fails": 0.1}`, or only `0.1` for the rare one of two classes. The classes that
-            are left out share the rest of 1 in their present proportions.
+            are left out share the rest of 1 in their present proportions. The largest probability / threshold wins.
         **options: Those of `DataOptions` that say how a table or a log is read, such as `missing` and `rate`.
 
     Raises:
@@ -362,7 +364,7 @@ def answer_in_batches(
                 answers.values,
                 tuple(name or "" for name in answers.choose_classes()) if has_class else None,
                 np.arange(done, done + len(batch)) if batch.table is None else batch.table.lines,
-                (*parts.notes, *batch.notes),
+                (*parts.notes, *batch.notes, *_explain_outweighed_classes(answers)),
                 files * len(batch) if len(files) == 1 else files or None,
                 answers.detections,
                 starts=times.get("start"),
@@ -379,6 +381,15 @@ def answer_in_batches(
         yield replace(held, notes=(*held.notes, *totals.remarks.sentences(), *describe_outliers(outliers)))
     elif totals.first_refusal is not None:
         raise totals.first_refusal
+
+
+def _explain_outweighed_classes(answers: Answers) -> tuple[str, ...]:
+    """Return the rule of the thresholds if several of three or more classes reach theirs in one answer, which only one can win."""
+    thresholds = answers.interface.thresholds
+    if thresholds is None or len(thresholds) < 3:
+        return ()
+    reached = np.count_nonzero(answers.values >= np.asarray(thresholds), axis=-1)
+    return (RATIO_RULE,) if (reached > 1).any() else ()
 
 
 def join_predictions(pieces: Iterable[Predictions]) -> Predictions:

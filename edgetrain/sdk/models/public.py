@@ -434,6 +434,11 @@ class Models:
 
 
 def _omit_change(warning: str | None, comparison: "Comparison | None") -> str | None:
-    """Return a warning without the change of interface, which was shown before the version went live."""
-    change = None if comparison is None else comparison.interface_change
-    return warning if warning is None or change is None else warning.replace(change.summary, "").strip()
+    """Return a warning without the changes of interface and thresholds that were shown before the version went live."""
+    if warning is None or comparison is None:
+        return warning
+    if comparison.interface_change is not None:
+        warning = warning.replace(comparison.interface_change.summary, "")
+    if comparison.threshold_change is not None and not comparison.is_worse:
+        warning = warning.replace(comparison.threshold_change, "")
+    return warning.strip()

@@ -12,11 +12,13 @@ from edgetrain import keys
 from edgetrain.common.quiet import quiet
 from edgetrain.contracts import MIN_MASKED, RunRecord
 from edgetrain.contracts.estimates import PlanDocument
+from edgetrain.contracts.probabilities import TASK_THRESHOLDS
 from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.server.reports.planning import Platform, estimate
 from edgetrain.server.state.current_task import find_current_spec, may_have_notes
 from edgetrain.server.state.fleet.reachable import lack_of_devices
+from edgetrain.server.state.live_version import find_live_manifest
 from edgetrain.server.state.run_context import StoredContext, site_store
 from edgetrain.server.validation.default_masks import warn_of_plain_sums
 from edgetrain.server.validation.inputs import parse_input
@@ -59,12 +61,14 @@ def check_as_caller(
 
 
 def describe_start(federation: Federation, run_input: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return which of the task's defaults a new run gets, and what it carries over from its base version. Raises as `check_run` does."""
+    """Return which of the task's defaults a new run gets, and what it carries over from earlier versions. Raises as `check_run` does."""
     wanted = parse_input(dict(run_input))
     if wanted.is_evaluation or _exists(federation, wanted.run_id):
         return ()
     may_ask_owners = wanted.promote and wanted.devices
-    if wanted.base_version is None and not may_ask_owners and not may_have_notes(federation.models, wanted):
+    live = find_live_manifest(federation.models, federation.devices, wanted.task)
+    has_predecessor = wanted.base_version is not None or (live is not None and TASK_THRESHOLDS in live.lineage)
+    if not has_predecessor and not may_ask_owners and not may_have_notes(federation.models, wanted):
         return ()
     context = StoredContext(federation, federation.outputs.memory, asks_keeper=False)
     checked = check_as_caller(check_run, context, run_input)

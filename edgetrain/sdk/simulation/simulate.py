@@ -140,7 +140,7 @@ def simulate(
             sorted names in the data, or numbers.
         kind: What a Keras model learns, if its loss does not show that; or what trees learn from data in memory.
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
-        thresholds: The probability from which each of a Keras model's classes is predicted, such as `{"fails": 0.04}`.
+        thresholds: Those of a Keras model's classes, such as `{"fails": 0.04}`. The largest probability / threshold wins.
         learner: `edgetrain.Linear()` solves a Keras model's last layer in one round.
         input_kind: What a Keras model takes, such as `edgetrain.inputs.Sound()`.
         program_batch: How many examples a Keras model computes at once. Default: 20. With `BatchNormalization`, set it to `batch_size`.

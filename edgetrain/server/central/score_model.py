@@ -7,12 +7,14 @@ from edgetrain.common.array_types import Array
 from edgetrain.contracts import (
     DataIndex,
     FileEntry,
+    Manifest,
     ScoredModel,
     TaskSpec,
     TrainedModel,
     TrainingRecord,
     TrainingRequest,
 )
+from edgetrain.contracts.probabilities import name_thresholds
 from edgetrain.contracts.quality import Quality
 from edgetrain.contracts.results import add_caveats
 from edgetrain.errors import ObjectNotFound
@@ -20,8 +22,14 @@ from edgetrain.federated import weights
 from edgetrain.models.detection.baselines import constant_metrics
 from edgetrain.models.detection.findings import findings_in, worst_images
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion
-from edgetrain.models.evaluation.kept_thresholds import KeptThresholds, keep_thresholds, set_thresholds
+from edgetrain.models.evaluation.kept_thresholds import (
+    KeptThresholds,
+    choose_predecessor,
+    keep_thresholds,
+    set_thresholds,
+)
 from edgetrain.models.evaluation.lacking_classes import name_lacking_classes
+from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
 from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_of
 from edgetrain.models.evaluation.yardsticks import count_imported, make_yardstick
@@ -30,10 +38,9 @@ from edgetrain.models.runtime.frozen import Measured, measure
 from edgetrain.server.central.trained import read_training, unpacked
 from edgetrain.server.live_comparison import measure_live
 from edgetrain.server.rounds.shared import RoundStores
-from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.state.version_interfaces import find_change, find_live
-from edgetrain.storage.base import read_record, read_verified, write_record
+from edgetrain.storage.base import find_record, read_record, read_verified, write_record
 
 
 def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingRequest:
@@ -54,7 +61,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         spec = complete_spec(spec, index)
-        kept = _keep_base_thresholds(stores, training, spec)
+        kept = _keep_earlier_thresholds(stores, training, spec)
         spec = set_thresholds(spec, kept.thresholds)
         measured = measure(trained.folder, spec, x, y, index.test_row_clients, None, index.test_row_owners)
         is_detector, shown, objects = spec.kind == "detection", measured, y
@@ -65,13 +72,14 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         of_live = measure_live(stores.models, live, trained.folder, spec, x, y, index, deadline)
     metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
     change = find_change(stores.models.get, spec, live)
+    on_thresholds = list_promotion_remarks(name_thresholds(spec.labels, spec.thresholds), None, live, change)
     decision = decide_promotion(
         spec.score,
         metrics,
         live,
         of_live.obstacle or of_live.metrics,
         training.input.margin,
-        (*of_live.caveats, *index.earlier_caveats),
+        (*of_live.caveats, *index.earlier_caveats, *on_thresholds),
         change=change,
         is_accepted=training.input.accept_interface_change,
     )
@@ -111,13 +119,21 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     )
 
 
-def _keep_base_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
-    """Return what becomes of the thresholds of the version that the training has continued, if there is one."""
-    if training.input.base_version is None or spec.kind != "classification":
+def _keep_earlier_thresholds(stores: RoundStores, training: TrainingRecord, spec: TaskSpec) -> KeptThresholds:
+    """Return what becomes of the thresholds of the live version, or of the one that the training has continued."""
+    if spec.kind != "classification":
         return KeptThresholds()
-    base = read_manifest(stores.models, training.task, training.input.base_version)
-    own = read_own_spec(stores.models, base)
-    return KeptThresholds() if own is None else keep_thresholds(base, own, spec)
+    live = find_live(stores.models, training.task) or _find_version(stores, training.task, training.live_version)
+    earlier = choose_predecessor(_find_version(stores, training.task, training.input.base_version), live)
+    if earlier is None or (own := read_own_spec(stores.models, earlier)) is None:
+        return KeptThresholds()
+    return keep_thresholds(earlier, own, spec)
+
+
+def _find_version(stores: RoundStores, task: str, version: int | None) -> Manifest | None:
+    if version is None:
+        return None
+    return find_record(stores.models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
 
 
 def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array, index: DataIndex) -> Quality:

@@ -8,10 +8,12 @@ from edgetrain import keys
 from edgetrain.common.text.figures import format_decimal
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.metrics import choose_shared_score
+from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import MeasuredPair
 from edgetrain.contracts.yardsticks import ReleaseTerms, Yardstick
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion, explain_missing_score
 from edgetrain.models.evaluation.omissions import list_omission_advice, list_omission_caveats
+from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
 from edgetrain.models.evaluation.trust import Candidate, decide_release
 from edgetrain.models.evaluation.verdicts import verdict_on
 from edgetrain.server.comparison.evidence import Stores, count_reported_finds, read_client_results, read_yardstick
@@ -86,6 +88,8 @@ def _compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_
         record_comparison(stores.models, live.task, MeasuredPair(metrics=both, caveats=sentences))
         caveats += list_omission_caveats(new.omissions, pair.place or "cloud")
         caveats += list_omission_advice(new.omissions, live.task)
+    change = find_change(stores.models.get, pair.new, live)
+    caveats += list_promotion_remarks(pair.new.lineage.get(THRESHOLDS, {}), pair.new.version, live, change)
     return decide_promotion(
         metric,
         new.metrics,
@@ -93,7 +97,7 @@ def _compare_results(stores: Stores, pair: VersionPair, results: Results, *, is_
         old.metrics,
         0,
         caveats,
-        change=find_change(stores.models.get, pair.new, live),
+        change=change,
         is_accepted=is_accepted,
     )
 

@@ -13,10 +13,12 @@ from edgetrain.contracts import (
     ServedPointer,
     TaskSpec,
 )
+from edgetrain.contracts.probabilities import THRESHOLDS
 from edgetrain.contracts.verdicts import InterfaceChange, MeasuredPair
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.models.evaluation.comparison import Decision, decide_promotion, warn_beside_verdict
+from edgetrain.models.evaluation.threshold_changes import list_promotion_remarks
 from edgetrain.models.inference.self_test import load_tested
 from edgetrain.models.inference.versions import list_needed_files
 from edgetrain.server.comparison.measuring import Evaluation
@@ -142,6 +144,7 @@ def _compare_in_cloud(
     if live is not None and of_live.metrics and not run.is_protected:
         both = {manifest.version: metrics, live.version: of_live.metrics}
         record_comparison(stores.models, run.task, MeasuredPair(metrics=both, caveats=caveats))
+    caveats += list_promotion_remarks(manifest.lineage.get(THRESHOLDS, {}), manifest.version, live, change)
     return decide_promotion(
         spec.score,
         manifest.metrics | metrics,

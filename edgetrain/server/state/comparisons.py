@@ -7,6 +7,7 @@ from edgetrain.contracts import Manifest
 from edgetrain.contracts.verdicts import Comparison, MeasuredPair
 from edgetrain.errors import ObjectNotFound
 from edgetrain.models.evaluation.comparison import compare_metrics, compare_versions
+from edgetrain.models.evaluation.threshold_changes import add_threshold_change
 from edgetrain.server.state.version_interfaces import find_change
 from edgetrain.storage.base import ObjectStore, parse_record
 
@@ -25,7 +26,7 @@ def read_comparison(get: Callable[[str], bytes], new: Manifest, old: Manifest) -
     try:
         pair = parse_record(get(key), key, MeasuredPair)
     except ObjectNotFound:
-        return compare_versions(new, old, change)
+        return add_threshold_change(compare_versions(new, old, change), new, old)
     of_new, of_old = pair.metrics[new.version], pair.metrics[old.version]
     found = compare_metrics(new.version, of_new, old.version, of_old, is_same_data=True, caveats=pair.caveats)
-    return found.model_copy(update={"interface_change": change})
+    return add_threshold_change(found.model_copy(update={"interface_change": change}), new, old)

@@ -28,6 +28,14 @@ def find_live_version(models: ObjectStore, devices: DeviceStore | None, task: st
     return 1 if task == PRETRAINED_TASK and models.find(keys.model_file(task, 1, keys.MANIFEST_FILE)) else None
 
 
+def find_live_manifest(models: ObjectStore, devices: DeviceStore | None, task: str) -> Manifest | None:
+    """Return the manifest of the version that `live` stands for, if there is one."""
+    version = find_live_version(models, devices, task)
+    return (
+        None if version is None else find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
+    )
+
+
 def require_live_version(models: ObjectStore, devices: DeviceStore | None, task: str) -> int:
     """Return the task's live version, or raise `ModelNotFound`."""
     if (version := find_live_version(models, devices, task)) is None:

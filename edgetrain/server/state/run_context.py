@@ -35,7 +35,7 @@ from edgetrain.server.state.fleet.devices import DeviceStore
 from edgetrain.server.state.fleet.reachable import describe_sleep
 from edgetrain.server.state.fleet.sites import SiteStore
 from edgetrain.server.state.fleet.tickets import TicketStore
-from edgetrain.server.state.live_version import find_live_version, resolve_base_version
+from edgetrain.server.state.live_version import find_live_manifest, find_live_version, resolve_base_version
 from edgetrain.server.state.privacy_budgets import Describe, charged_devices, running_runs
 from edgetrain.server.state.run_history import list_measuring_devices
 from edgetrain.server.state.state_table import StateTable
@@ -126,6 +126,9 @@ class StoredContext:
 
     def live_version(self, task: str) -> int | None:
         return find_live_version(self.stores.models, self.stores.devices, task)
+
+    def live_manifest(self, task: str) -> Manifest | None:
+        return find_live_manifest(self.stores.models, self.stores.devices, task)
 
     def list_measuring_devices(self, run_id: str) -> tuple[str, ...]:
         return list_measuring_devices(self.stores.runs, run_id)

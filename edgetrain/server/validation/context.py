@@ -63,6 +63,10 @@ class RunContext(Protocol):
         """Return the version that `live` stands for, if there is one."""
         ...
 
+    def live_manifest(self, task: str) -> Manifest | None:
+        """Return the manifest of the version that `live` stands for, if there is one."""
+        ...
+
     def list_measuring_devices(self, run_id: str) -> tuple[str, ...]:
         """Return the devices that have measured in a run without rounds."""
         ...

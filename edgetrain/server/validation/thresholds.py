@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, Manifest, RunInput, TaskSpec
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.privacy.origins import has_public_test
-from edgetrain.models.evaluation.kept_thresholds import KeptThresholds, keep_thresholds
+from edgetrain.models.evaluation.kept_thresholds import KeptThresholds, choose_predecessor, keep_thresholds
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.validation.context import RunContext
 
@@ -22,15 +22,15 @@ def check_publish(given: RunInput) -> None:
 def resolve_run_thresholds(
     context: RunContext, wanted: RunInput, index: DataIndex, base: Manifest | None, spec: TaskSpec
 ) -> KeptThresholds:
-    """Return the thresholds that the input names, or else those that a training keeps from its `base`, for the classes of `spec`.
+    """Return the thresholds that the input names, or else those that a training keeps from the live version or from its `base`.
+
+    They are for the classes of `spec`.
 
     Raises:
         InvalidRunInput: they do not fit the model, or a private version's epsilon would not cover the results that it gets.
     """
     if wanted.thresholds is None:
-        if base is None or wanted.is_evaluation:
-            return KeptThresholds()
-        return keep_thresholds(base, _read_own_spec(context, base), spec)
+        return KeptThresholds() if wanted.is_evaluation else _keep_earlier_thresholds(context, wanted.task, base, spec)
     if context.is_simulated:  # its baselines would be measured with the task's
         raise InvalidRunInput("thresholds: expected none in a simulation's input: set them in the task")
     # Imported here, so that other runs start without NumPy.
@@ -49,6 +49,13 @@ def resolve_run_thresholds(
             f"expected {WITHOUT_MEASURING}"
         )
     return KeptThresholds(move_thresholds(thresholds, match_classes(own, spec).places, len(spec.labels)))
+
+
+def _keep_earlier_thresholds(context: RunContext, task: str, base: Manifest | None, spec: TaskSpec) -> KeptThresholds:
+    """Return what becomes of the thresholds of the live version, or of a training's `base`."""
+    live = context.live_manifest(task) if spec.kind == "classification" and not context.is_simulated else None
+    earlier = choose_predecessor(base, live)
+    return KeptThresholds() if earlier is None else keep_thresholds(earlier, _read_own_spec(context, earlier), spec)
 
 
 def _read_own_spec(context: RunContext, base: Manifest) -> TaskSpec:

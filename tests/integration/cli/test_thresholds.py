@@ -1,6 +1,7 @@
 """An operator sees the trade of a version's thresholds, tries others, and publishes them."""
 
 import re
+import shlex
 from pathlib import Path
 
 import numpy as np
@@ -64,7 +65,11 @@ def test_from_the_table_to_a_live_version_with_another_threshold(deployment):
         assert (tried.classes["fails"].right, tried.classes["fails"].answers) == (found, found + false_alarms)
     assert f"fails: finds {row.found} of" in run("evaluate", "pumps", "--threshold", "fails=0.1")
 
-    run(*read_next(run("models", "choose-thresholds", "pumps", "0.1")))
+    assert "add up to 1.2" in run("models", "choose-thresholds", "pumps", "fails=0.6", "works=0.6", code=2)
+    run("models", "promote", "pumps")
+    promoted = " ".join(run(*read_next(run("models", "choose-thresholds", "pumps", "0.1"))).split())
+    assert "Version 2 has the weights of version 1, with other thresholds." in promoted
+    assert (promoted.count('"fails" from 0.04 to 0.1'), "is worse" in promoted) == (1, False)
     second = deployment.models.show("pumps")
     assert (second.version, second.is_live, second.verdict.assessment.classes["fails"].right) == (2, True, row.found)
     assert deployment.models.verify("pumps").intact
@@ -77,6 +82,15 @@ def test_from_the_table_to_a_live_version_with_another_threshold(deployment):
     result = deployment.run(deployment.models.show("pumps", 3).lineage["run_id"]).wait()
     for threshold, answers in ((0.1, result.predict(NEW)), (0.3, result.predict(NEW, thresholds=0.3))):
         assert np.array_equal(np.array(answers.classes) == "fails", answers.values[:, 0] >= threshold)
+
+    anew = run("federate", "--task", file, "--rounds", "12", "--promote")
+    assert "keeps the thresholds that an operator has chosen for version 2" in anew
+    assert deployment.models.show("pumps", 4).lineage["thresholds"]["fails"] == 0.1
+    assert deployment.predict("pumps", NEW).thresholds == (0.1, 0.9)
+    back = " ".join(run("models", "promote", "pumps", "--version", "1").split())
+    assert '"fails" from 0.1 to 0.04' in back
+    run(*shlex.split(re.search(r"`edgetrain (models choose-thresholds pumps [^`]+)`", back)[1]))
+    assert deployment.models.show("pumps", 5).lineage["thresholds"]["fails"] == 0.1
 
 
 def test_class_weights_get_their_warning_and_a_central_version_gets_thresholds(deployment):

@@ -46,6 +46,17 @@ def _set_up(process, monkeypatch):
 # --- selecting a cloud
 
 
+@pytest.mark.parametrize("words", [("predict", "k", "new.csv"), ("evaluate", "k"), ("models", "download", "k")])
+def test_a_name_that_is_no_models_folder_is_named_beside_the_missing_cloud(
+    edgetrain_, process, tmp_path, monkeypatch, words
+):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "k").mkdir()  # as a killed `simulate --save k` leaves it
+    outcome = edgetrain_(*words)
+    assert outcome.code == 2
+    assert "there is no folder k with a model, and no embedded cloud runs" in outcome.sentence
+
+
 def test_a_cloud_with_another_data_directory_is_named(edgetrain_, process, tmp_path):
     assert "start one with `edgetrain up --detach`" in edgetrain_("runs", "list").sentence
     process.start(tmp_path / "my cloud")

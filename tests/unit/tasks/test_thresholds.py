@@ -43,8 +43,8 @@ def write_task(more, start=TREES, labels=("ok", "worn", "fails")):
     [
         ('{"fails": 0.1}', (0.45, 0.45, 0.1)),
         ("{2: 0.1, 1: 0.6}", (0.3, 0.6, 0.1)),
-        ("[0.9, 0.2, 0.1]", (0.9, 0.2, 0.1)),
-        ("[0.3, 0.3, 0.3]", None),
+        ("[0.72, 0.2, 0.1]", (0.72, 0.2, 0.1)),
+        ("[0.33, 0.33, 0.33]", None),
         ("None", None),
     ],
 )
@@ -61,6 +61,7 @@ def test_classes_that_are_left_out_share_the_rest(start, given, expected):
         ('class_thresholds = {"fails": 0}', "has 0 for the class 'fails': expected a probability above 0 and below 1"),
         ('class_thresholds = {"fails": float("nan")}', "has nan for the class"),
         ('class_thresholds = {"fails": "0.1"}', "has '0.1' for the class"),
+        ("class_thresholds = [0.9, 0.2, 0.1]", "class_thresholds add up to 1.2 for all classes: expected a sum of 1"),
         ('class_thresholds = {"fails": 0.3, "ok": 0.7}', "leaves nothing for the class 'worn'"),
         ('class_thresholds = {"fails": 0.1}\nkind = "multilabel"', "the task's kind is multilabel"),
     ],

@@ -78,7 +78,7 @@ export function oneAnswer(task: Task, answer: Answer): readonly Child[] {
 function explainThreshold(task: Task, answer: Answer): Child {
   const [first = []] = answer.values;
   const isLessLikely = task.kind === "classification" && findConfidence(task, answer) < Math.max(...first);
-  return isLessLikely && hint("This is not the most likely class: the model gives it from a lower threshold on.");
+  return isLessLikely && hint("This is not the most likely class: it wins because its threshold is lower.");
 }
 
 /** `lines` are the rows' lines in their file. */

@@ -9,9 +9,7 @@ from typing import Any, Final
 
 from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex, ProgramPointer, TaskSpec, TrainingInput
-from edgetrain.contracts.probabilities import TASK_THRESHOLDS
 from edgetrain.contracts.schedules import Attempt, ScheduleEntry, TaskSchedule
-from edgetrain.models.evaluation.kept_thresholds import keep_thresholds
 from edgetrain.models.evaluation.verdicts import is_private
 from edgetrain.server.operations.schedules import budgets
 from edgetrain.server.operations.schedules.services import Stores
@@ -19,7 +17,6 @@ from edgetrain.server.state.current_task import find_index, read_program
 from edgetrain.server.state.fleet.default_devices import add_task_devices
 from edgetrain.server.state.live_version import find_live_version, read_manifest
 from edgetrain.server.state.schedules import summarise_schedule
-from edgetrain.server.state.threshold_versions import read_own_spec
 from edgetrain.server.state.version_interfaces import find_live
 from edgetrain.server.validation.inputs import parse_as, parse_input
 from edgetrain.server.validation.places import choose_place, explain_unmeasurable, make_evaluation_input
@@ -115,14 +112,6 @@ def choose_base(
     return {**anew, "base_version": live}, ""
 
 
-def _keep_live_thresholds(models: ObjectStore, live: int, spec: TaskSpec) -> dict[str, Any]:
-    """Return the field of an input with which a run that starts anew keeps an operator's thresholds of the live version."""
-    manifest = read_manifest(models, spec.task, live)
-    own = read_own_spec(models, manifest) if TASK_THRESHOLDS in manifest.lineage else None
-    kept = None if own is None else keep_thresholds(manifest, own, spec).thresholds
-    return {} if kept is None else {"thresholds": dict(zip(spec.labels, kept, strict=True))}
-
-
 def _is_only_rolled_out(stores: Stores, attempt: Attempt) -> bool:
     """Return whether the live version was never promoted, so that a central training would not compare with it."""
     served = find_live(stores.models, attempt.task)
@@ -134,8 +123,6 @@ def _plan_run(stores: Stores, entry: ScheduleEntry, attempt: Attempt, alike: Seq
     index = find_index(stores.data, attempt.task) or DataIndex.without_data(attempt.task)
     spec = read_program(stores.models, index)[1]
     given, remark = choose_base(stores.models, entry.schedule.input, attempt.live_version, spec)
-    if attempt.live_version is not None and given.keys().isdisjoint({"base_version", "thresholds"}):
-        given |= _keep_live_thresholds(stores.models, attempt.live_version, spec)
     given = add_task_devices(stores, given, datetime.fromisoformat(attempt.due_at).timestamp())
     given.setdefault("seed", int(attempt.id[-8:], 16))
     run = parse_input(given)

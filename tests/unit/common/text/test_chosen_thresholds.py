@@ -15,7 +15,7 @@ THREE = SPEC.model_copy(update={"labels": (">=50K", "a, b", "1"), "thresholds": 
     "given",
     [
         *("fails=0.1", " Fails = .1 ", "fails=0,1", "fails=10%", "works=90 %", "0.1", "0,1", "10%", "1e-1", 0.1),
-        *(np.float64(0.1), ["fails=0.1"], "fails=0,1,works=0,9", {"fails": "10%"}, {0: 0.1}, "fails=2%; works=18%"),
+        *(np.float64(0.1), ["fails=0.1"], "fails=0,1,works=0,9", {"fails": "10%"}, {0: 0.1}, "fails=9.9%; works=89.1%"),
     ],
 )
 def test_what_people_type_is_read(given):
@@ -43,6 +43,8 @@ def test_a_number_alone_is_for_the_class_that_is_known_to_be_rare():
         (PUMPS, "fails=", "'' is not a number"),
         (PUMPS, True, "True is not a number"),
         (PUMPS, ["0.1", "fails=0.2"], "'fails' has two thresholds"),
+        (PUMPS, ["fails=0.6", "works=0.6"], "add up to 1.2 for all classes: expected a sum of 1.*leave out one class"),
+        (PUMPS, "fails=2%; works=18%", "add up to 0.2 for all classes"),
         (PUMPS, {}, "no threshold is given"),
         (PUMPS.with_thresholds(None), "0.1", "names no class.*as in works=0.1"),
         (THREE, "0.1", "names no class, and there are 3"),

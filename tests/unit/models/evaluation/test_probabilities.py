@@ -90,9 +90,8 @@ def test_a_lineage_stays_small_and_readable_for_earlier_releases_and_gives_the_s
     manifest = Manifest(task="toy", version=1, created_at="now", files=(), metrics={}, lineage=lineage)
     stored = verdict_on(Manifest.model_validate_json(manifest.model_dump_json()))
     assert (stored.assessment.trades, stored.remarks) == (verdict.assessment.trades, verdict.remarks)
-    assert verdict.remarks[0].startswith(
-        'It answers the class with the largest probability divided by its threshold: 0.00251 for "c1"'
-    )
+    assert verdict.remarks[0].startswith('Its thresholds are 0.00251 for "c1"')
+    assert "divided by its threshold, so a class that reaches its threshold can still lose" in verdict.remarks[0]
 
 
 def test_the_verdict_names_the_threshold_and_the_report_has_the_table_as_text():

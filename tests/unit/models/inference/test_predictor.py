@@ -246,6 +246,16 @@ def test_programs_give_rows_in_any_form(tmp_path):
             edgetrain.predict(model, rows)
 
 
+def test_the_rule_of_thresholds_is_said_if_a_class_reaches_its_own_and_loses(tmp_path):
+    model = write_version(tmp_path / "model", spec_for((3,), ("a", "b", "c")), np.eye(3))
+    outweighed, clear = np.log([[0.03, 0.9, 0.07]]), np.log([[0.01, 0.9, 0.09]])
+    found = edgetrain.predict(model, outweighed, thresholds="a=0.02")
+    assert found.classes == ("b",)
+    assert "largest probability divided by its threshold" in found.notes[0]
+    assert edgetrain.predict(model, clear, thresholds="a=0.02").notes == ()
+    assert edgetrain.predict(model, outweighed).notes == ()
+
+
 def test_several_files_are_named_and_steps_have_a_row_each(tmp_path, monkeypatch):
     model = write_version(tmp_path / "model", spec_for((2, 2), ("=a", "b"), steps=(2,)), np.eye(4))
     monkeypatch.chdir(tmp_path)

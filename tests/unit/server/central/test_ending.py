@@ -1,6 +1,7 @@
 """From a job's model to a live version, or to its rejection."""
 
 import json
+from datetime import UTC, datetime
 
 import numpy as np
 import pytest
@@ -23,6 +24,8 @@ from edgetrain.server.central.ending import fail_training, reject_model
 from edgetrain.server.central.promote_model import promote_model
 from edgetrain.server.central.register_model import register_model
 from edgetrain.server.central.score_model import score_model
+from edgetrain.server.state.live_version import read_manifest
+from edgetrain.server.state.threshold_versions import publish_with_thresholds, read_own_spec
 from tests.helpers.central import ARN
 from tests.helpers.fakes.sagemaker import ENDPOINT
 
@@ -52,8 +55,8 @@ def trained(central, files, name="first", **given):
     return scored(central, name)
 
 
-def make_live(central):
-    served = ServedPointer(task="digits", version=1, manifest_sha256="0" * 64, promoted_at="now")
+def make_live(central, version=1):
+    served = ServedPointer(task="digits", version=version, manifest_sha256="0" * 64, promoted_at="now")
     central.stores.models.put(POINTER, served.model_dump_json().encode())
 
 
@@ -63,6 +66,26 @@ def test_the_first_model_is_good_enough(central, models):
     assert found.by_class.keys() == set("0123456789")
     assert (found.is_good_enough, found.live_version) == (True, None)
     assert found.history[1] == {"train_loss": 1.0}
+
+
+@pytest.mark.parametrize("is_promoted", [True, False], ids=["promoted", "rolled out"])
+def test_a_training_without_a_base_keeps_an_operators_live_thresholds(central, models, monkeypatch, is_promoted):
+    trained(central, models["trained"])
+    store, chosen = central.stores.models, (0.55, *[0.05] * 9)
+    first = read_manifest(store, "digits", registered(central).version)
+    spec = read_own_spec(store, first).with_thresholds(chosen)
+    now = datetime.now(UTC)
+    publish_with_thresholds(store, central.stores.state_table, first, spec, owner="choice", now=now, measurement=None)
+    if is_promoted:
+        make_live(central, 2)
+    else:
+        monkeypatch.setattr("edgetrain.server.central.start_training.find_live_version", lambda *_: 2)
+    found = trained(central, models["trained"], "second")
+    assert "keeps the thresholds that an operator has chosen for version 2" in found.remarks[0]
+    assert ("Both have the thresholds that an operator has chosen" in found.why) == is_promoted
+    assert (
+        read_own_spec(store, read_manifest(store, "digits", registered(central, "second").version)).thresholds == chosen
+    )
 
 
 def test_a_worse_one_than_the_live_version_is_not(central, models):

@@ -7,23 +7,24 @@ import pytest
 from scipy.special import softmax
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, PublishModelRequest, RoundRequest, TaskOrigin, TaskSpec
+from edgetrain.contracts import DataIndex, PublishModelRequest, RoundRequest, ServedPointer, TaskOrigin, TaskSpec
 from edgetrain.contracts.drift import Reference
 from edgetrain.contracts.versions import VersionAccess
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.privacy.origins import read_version_privacy
 from edgetrain.federated.weights import decode
+from edgetrain.models.evaluation.comparison import warn_about
 from edgetrain.models.evaluation.verdicts import CHOSEN_THRESHOLDS, UNMEASURED_THRESHOLDS, verdict_on
 from edgetrain.sdk.models.choosing_thresholds import publish_thresholds
 from edgetrain.sdk.models.registry import verify_model
 from edgetrain.sdk.privacy.budgets import read_privacy
 from edgetrain.sdk.simulation.simulate import wrap_as_federation
 from edgetrain.server.history.reading import read_facts
-from edgetrain.server.operations.schedules.planning import _keep_live_thresholds
 from edgetrain.server.reports.page import report
 from edgetrain.server.rounds.evaluate_model import evaluate_model
 from edgetrain.server.rounds.publish_model import publish_model
 from edgetrain.server.rounds.verification.verify_run import verify_run
+from edgetrain.server.state.comparisons import read_comparison
 from edgetrain.server.state.live_version import read_manifest
 from edgetrain.server.state.run_context import StoredContext
 from edgetrain.server.state.version_access import is_open
@@ -69,6 +70,11 @@ def compute_accuracy(world, version, threshold):
     return np.mean((softmax(test["x"] @ model["kernel"] + model["bias"], 1)[:, 1] >= threshold) == test["label"])
 
 
+def make_live(world, version):
+    pointer = ServedPointer(task="toy", version=version, manifest_sha256="0" * 64, promoted_at="now")
+    world.stores.models.put(keys.served_pointer("toy"), pointer.model_dump_json().encode())
+
+
 def list_notes(world, **given):
     return " ".join(check_run(StoredContext(world.stores, None), {"task": "toy", **given}).notes)
 
@@ -109,8 +115,6 @@ def test_later_runs_keep_them_until_the_tasks_change(threshold):
     world = make_world()
     choose(world, thresholds={"yes": threshold})
     assert "keeps the thresholds that an operator has chosen for version 2" in list_notes(world, base_version=2)
-    assert _keep_live_thresholds(world.stores.models, 2, TASK)["thresholds"]["yes"] == threshold
-    assert _keep_live_thresholds(world.stores.models, 1, TASK) == {}
     for version in (3, 4):
         later = published(world, f"run-{version}", base_version=version - 1)
         assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, version, threshold))
@@ -121,12 +125,50 @@ def test_later_runs_keep_them_until_the_tasks_change(threshold):
     assert published(world, "changed", base_version=4).lineage["thresholds"] == {"yes": 0.4, "no": 0.6}
 
 
+@pytest.mark.parametrize("threshold", [0.8, 0.5])
+def test_any_run_keeps_those_of_the_live_version_unless_it_names_others_or_the_tasks_change(threshold):
+    world = make_world()
+    choose(world, thresholds={"yes": threshold})
+    make_live(world, 1)
+    assert "thresholds" not in list_notes(world)
+    make_live(world, 2)
+    for version, given in enumerate(({}, {"base_version": 1}), 3):
+        assert "keeps the thresholds that an operator has chosen for version 2" in list_notes(world, **given)
+        later = published(world, f"run-{version}", **given)
+        assert later.metrics["accuracy"] == pytest.approx(compute_accuracy(world, version, threshold))
+        assert verdict_on(later).remarks[-1] == CHOSEN_THRESHOLDS
+    assert published(world, "named", thresholds={"yes": 0.1}).lineage["thresholds"]["yes"] == 0.1
+    assert published(world, "from-a-later-choice", base_version=5).lineage["thresholds"]["yes"] == 0.1
+    put_program(world.stores, "p2", made=SPEC.with_thresholds((0.6, 0.4)))
+    assert "The task's thresholds have changed" in list_notes(world)
+    assert published(world, "changed").lineage["thresholds"]["yes"] == 0.4
+
+
+def test_the_same_weights_with_other_thresholds_are_a_trade_and_not_worse():
+    world = make_world()
+    first, second = read_manifest(world.stores.models, "toy", 1), choose(world, thresholds={"yes": 0.99})
+    assert second.metrics["accuracy"] < first.metrics["accuracy"]
+    comparison = read_comparison(world.stores.models.get, second, first)
+    assert not comparison.is_worse
+    assert comparison.summary.startswith("Version 2 has the weights of version 1, with other thresholds. Of ")
+    now, before = (verdict_on(one).assessment.classes["yes"] for one in (second, first))
+    assert f"it finds {now.right} of {now.examples} with {now.answers - now.right} false" in comparison.summary
+    assert (
+        f"instead of {before.right} of {before.examples} with {before.answers - before.right} false"
+        in comparison.summary
+    )
+    assert comparison.summary.endswith(comparison.threshold_change)
+    assert warn_about(second, comparison).endswith(comparison.threshold_change)
+    assert "worse than version" not in warn_about(second, comparison)
+
+
 @pytest.mark.parametrize(
     ("given", "named"),
     [
         ({"thresholds": None}, "publish: expected none"),
         ({"rounds": 1}, "publish: expected none"),
         ({"thresholds": {"maybe": 0.1}}, "class 'maybe'"),
+        ({"thresholds": {"yes": 0.6, "no": 0.6}}, "add up to 1.2 for all classes"),
         ({"thresholds": {"yes": 10}}, "thresholds.yes"),
     ],
 )

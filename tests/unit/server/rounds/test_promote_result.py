@@ -96,6 +96,17 @@ def test_only_a_version_that_is_no_worse_replaces_the_live_one(published, monkey
     assert ("`edgetrain models promote toy --version 1`" in decided.why) == (old is None)
 
 
+def test_a_run_says_that_its_promotion_changes_the_live_thresholds(published, monkeypatch):
+    make_live(published)
+    models, key = published.stores.models, keys.model_file("toy", 7, keys.MANIFEST_FILE)
+    live = read_record(models, key, Manifest).model_copy(update={"lineage": {"thresholds": {"yes": 0.3, "no": 0.7}}})
+    models.put(key, live.model_dump_json().encode())
+    monkeypatch.setattr(live_comparison, "measure_version", scoring(0.8))
+    why = promote(published)[0].why
+    assert 'no worse. This changes the thresholds of version 7: "yes" from 0.3 to 0.5' in why
+    assert "`edgetrain models choose-thresholds toy yes=0.3 --version 1`" in why
+
+
 def test_one_model_is_on_disk_at_a_time(published, monkeypatch):
     def measure(folder, *_):
         (folder / keys.MODEL_FILE).touch()

@@ -104,7 +104,7 @@ function askEvaluation(screen: Screen, task: string, { version, epsilon }: Versi
 /** Ask where to measure the threshold of a row, and open the run that publishes it. */
 function askThreshold(screen: Screen, task: string, version: Version, trade: Trade, row: TradeRow): Promise<void> {
   return askRun(screen, task, version.version, version.verdict?.assessment?.tested_by ?? "cloud", {
-    title: `Answer "${trade.label}" from a threshold of ${formatThreshold(row.threshold)}?`,
+    title: `Give "${trade.label}" a threshold of ${formatThreshold(row.threshold)}?`,
     about:
       `The weights of version ${version.version} are measured with this threshold, and published as a new version. ` +
       "Nothing is trained, and nothing goes live until you promote it or roll it out.",

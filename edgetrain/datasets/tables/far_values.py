@@ -1,0 +1,85 @@
+"""Find the few cells that make up nearly all of a column's deviation, by which a network scales the column (ADR 54)."""
+
+import math
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from edgetrain.common.text.option_words import option
+from edgetrain.inputs.tables.cells import clip_to_float32
+from edgetrain.inputs.tables.columns import without_unit
+from edgetrain.inputs.tables.survey import ColumnSurvey, Spread
+from edgetrain.inputs.tables.table import Table
+
+#: The most far values at each end of a column, and the fewest ordinary values that each needs.
+MAX_FAR_VALUES: Final = 5
+MIN_VALUES_FOR_EACH: Final = 20
+#: Far values multiply the deviation by at least this. In the benchmark's skewed columns, the five farthest reach 5.6.
+MIN_FACTOR: Final = 10
+
+
+class EndCell(NamedTuple):
+    """A value at one end of a column, and the beginning of a message about its cell."""
+
+    value: float
+    words: str
+
+
+@dataclass
+class ColumnEnds:
+    """A column's lowest and highest cells in rising order, and the spread of the values between them.
+
+    That spread is summed separately, because subtracting a huge value's square from the total would leave only rounding errors.
+    """
+
+    cells: list[EndCell] = field(default_factory=list)
+    middle: Spread = field(default_factory=Spread)
+
+    def add(self, table: Table, place: int, survey: ColumnSurvey) -> None:
+        """Add a table's cells, if the `survey`, which has seen them, takes them for numbers."""
+        unit = next(iter(survey.units), "")
+        if survey.is_text or (survey.word and not unit):
+            return
+        values = clip_to_float32(without_unit(table, place, unit).numbers(place).values)
+        is_candidate = ~np.isnan(values)
+        if len(self.cells) == 2 * MAX_FAR_VALUES:
+            is_candidate &= (values < self.cells[MAX_FAR_VALUES - 1].value) | (
+                values > self.cells[MAX_FAR_VALUES].value
+            )
+        rows = np.flatnonzero(is_candidate)
+        if len(rows) > 2 * MAX_FAR_VALUES:
+            order = np.argpartition(values[rows], (MAX_FAR_VALUES - 1, -MAX_FAR_VALUES))
+            rows = rows[np.concatenate([order[:MAX_FAR_VALUES], order[-MAX_FAR_VALUES:]])]
+        self.middle.add(np.delete(values, rows))
+        self.cells += [EndCell(float(values[row]), table.cell(row, place)) for row in sorted(rows.tolist())]
+        self.cells.sort(key=lambda cell: cell.value)
+        self.middle.add(np.array([cell.value for cell in self.cells[MAX_FAR_VALUES:-MAX_FAR_VALUES]]))
+        del self.cells[MAX_FAR_VALUES:-MAX_FAR_VALUES]
+
+    def describe_far_values(self) -> str | None:
+        """Return a note with their cells and the remedy, if a few values make up nearly all of the deviation."""
+        # In a column that is constant otherwise, the few other values are all that there is to learn from.
+        if self.middle.low >= self.middle.high:
+            return None
+        cells = sorted(self.cells, key=lambda cell: -abs(cell.value - self.middle.mean))
+        most = min(MAX_FAR_VALUES, (self.middle.count + len(cells)) // MIN_VALUES_FOR_EACH)
+        for count in range(most, 0, -1):
+            others = replace(self.middle)
+            others.add(np.array([cell.value for cell in cells[count:]]))
+            # Each counts only as much as the nearest of them, so that a huge value makes no ordinary one look far.
+            if count * (cells[count - 1].value - others.mean) ** 2 >= MIN_FACTOR**2 * others.squares:
+                return _describe(cells[:count], others)
+        return None
+
+
+def _describe(far: list[EndCell], others: Spread) -> str:
+    whole = replace(others)
+    whole.add(np.array([cell.value for cell in far]))
+    usual, inflated = (math.sqrt(spread.squares / spread.count) for spread in (others, whole))
+    cause = "This value raises" if len(far) == 1 else "These values raise"
+    return (
+        f"{'; '.join(cell.words for cell in far)}. {cause} the column's deviation from {usual:.3g} to {inflated:.3g}, so a network "
+        f"can hardly tell its other values apart. Correct or empty such a cell, or use {option('missing')} with its text if it stands "
+        "for a gap. Then delete the task's file, and generate it again."
+    )

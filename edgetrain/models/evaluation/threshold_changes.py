@@ -1,0 +1,137 @@
+"""Say how a version's thresholds differ from those of the version that it replaces, and how to keep those (ADR 53)."""
+
+import math
+import shlex
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.common.text.figures import counted, format_apart, name_metric
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.assessment import Assessment, ClassCounts
+from edgetrain.contracts.probabilities import MAX_NAMED_THRESHOLDS, TASK_THRESHOLDS, THRESHOLDS
+from edgetrain.contracts.verdicts import Comparison, InterfaceChange
+from edgetrain.models.evaluation.probabilities import MAX_NAMED_CLASSES, format_threshold
+from edgetrain.models.evaluation.verdicts import find_rare_class, read_quality_of
+
+#: Thresholds by class, as a lineage has them. Empty if the most likely class is predicted.
+Named = Mapping[str, float]
+#: A smaller relative difference comes from rounding, as in the command that keeps thresholds.
+ROUNDING: Final = 1e-4
+
+
+def add_threshold_change(comparison: Comparison, new: Manifest, old: Manifest) -> Comparison:
+    """Return the comparison of two versions with their change of thresholds, if there is one.
+
+    The same weights with other thresholds are a trade between errors, so such a version is not called worse.
+    """
+    change = describe_threshold_change(new.lineage.get(THRESHOLDS, {}), new.version, old, comparison.interface_change)
+    if change is None:
+        return comparison
+    if _have_same_weights(new, old):
+        comparison = comparison.model_copy(update={"summary": _describe_trade(comparison, new, old), "is_worse": False})
+    return comparison.model_copy(update={"summary": f"{comparison.summary} {change}", "threshold_change": change})
+
+
+def list_promotion_remarks(
+    thresholds: Named, version: int | None, live: Manifest | None, interface_change: InterfaceChange | None
+) -> tuple[str, ...]:
+    """Return a sentence if a model that may go live by itself changes the `live` thresholds, or keeps an operator's."""
+    if live is None:
+        return ()
+    if (change := describe_threshold_change(thresholds, version, live, interface_change)) is not None:
+        return (change,)
+    return ("Both have the thresholds that an operator has chosen.",) if TASK_THRESHOLDS in live.lineage else ()
+
+
+def describe_threshold_change(
+    thresholds: Named, version: int | None, old: Manifest, interface_change: InterfaceChange | None
+) -> str | None:
+    """Name the new `thresholds` beside those of the `old` version, with the command that keeps these. None: they are the same.
+
+    `version` is None for a model that is about to be published.
+    """
+    earlier: Named = old.lineage.get(THRESHOLDS, {})
+    if earlier.keys() == thresholds.keys() and not _list_changed(earlier, thresholds):
+        return None
+    other_classes = interface_change is not None and (
+        interface_change.added_classes or interface_change.removed_classes
+    )
+    is_cut = MAX_NAMED_THRESHOLDS in (len(earlier), len(thresholds))
+    if other_classes or is_cut or (earlier and thresholds and earlier.keys() != thresholds.keys()):
+        return (
+            f"The thresholds change from {_list_lowest(earlier)} in version {old.version} to {_list_lowest(thresholds)}. "
+            f"{_advise_keeping(old.task, version, {})}"
+        )
+    before = earlier or dict.fromkeys(thresholds, 1 / len(thresholds))
+    after = thresholds or dict.fromkeys(earlier, 1 / len(earlier))
+    names = _list_changed(before, after)
+    kept = before
+    if len(before) == 2:  # the threshold of one class determines the other's
+        rare = find_rare_class(old)
+        names = [rare if rare is not None and rare in before else next(iter(thresholds or earlier))]
+        kept = {names[0]: before[names[0]]}
+    changes = [
+        f'"{name}" from {format_threshold(before[name])} to {format_threshold(after[name])}'
+        for name in names[:MAX_NAMED_CLASSES]
+    ]
+    ending = ", and others" if len(names) > MAX_NAMED_CLASSES else ""
+    return (
+        f"This changes the thresholds of version {old.version}: {', '.join(changes)}{ending}. "
+        f"{_advise_keeping(old.task, version, kept)}"
+    )
+
+
+def _list_changed(before: Named, after: Named) -> list[str]:
+    """Return the classes whose thresholds differ, those with the largest factor first."""
+    factors = {name: abs(math.log(after[name] / before[name])) for name in before}
+    return sorted((name for name in before if factors[name] > ROUNDING), key=lambda name: -factors[name])
+
+
+def _list_lowest(thresholds: Named) -> str:
+    named = [f'{format_threshold(value)} for "{name}"' for name, value in thresholds.items()]
+    ending = ", ..." if len(named) > MAX_NAMED_CLASSES else ""
+    return f"({', '.join(named[:MAX_NAMED_CLASSES])}{ending})" if named else "none"
+
+
+def _advise_keeping(task: str, version: int | None, kept: Named) -> str:
+    """Return the command that gives a version, by default the newest, the `kept` thresholds. Without any, it has a placeholder."""
+    pairs = [f"{name}={value:.6g}" for name, value in kept.items()]
+    # A backtick would end the code in the sentence.
+    if not pairs or any("`" in pair for pair in pairs):
+        pairs = ["CLASS=P"]
+    options = [] if version is None else ["--version", str(version)]
+    looks_like_option = any(pair.startswith("-") for pair in pairs)
+    words = shlex.join([task, *options, "--", *pairs] if looks_like_option else [task, *pairs, *options])
+    return f"To keep the earlier ones, use the version that `edgetrain models choose-thresholds {words}` publishes."
+
+
+def _have_same_weights(new: Manifest, old: Manifest) -> bool:
+    own, other = (
+        {file.name: file.sha256 for file in version.files if file.name in (keys.WEIGHTS_FILE, keys.MODEL_FILE)}
+        for version in (new, old)
+    )
+    return bool(own) and own == other
+
+
+def _describe_trade(comparison: Comparison, new: Manifest, old: Manifest) -> str:
+    """Say what a version with the weights of the `old` one finds in its place, as far as both were measured."""
+    sentences = [f"Version {new.version} has the weights of version {old.version}, with other thresholds."]
+    own, other = read_quality_of(new), read_quality_of(old)
+    if isinstance(own, Assessment) and isinstance(other, Assessment):
+        names = [name for name, counts in own.classes.items() if other.classes.get(name, counts) != counts]
+        names.sort(key=lambda name: own.classes[name].examples)
+        is_binary = len(own.classes) == 2
+        sentences += [
+            f'Of "{name}", it finds {_describe_finds(own.classes[name])}, instead of {_describe_finds(other.classes[name])}.'
+            for name in names[: 1 if is_binary else MAX_NAMED_CLASSES]
+        ]
+    if comparison.metric is not None and comparison.value is not None and comparison.other_value is not None:
+        shown, other_shown = format_apart(comparison.metric, comparison.value, comparison.other_value)
+        doubt = "" if comparison.is_same_data else ", perhaps on different examples"
+        sentences.append(f"Its {name_metric(comparison.metric)} is {shown}, compared with {other_shown}{doubt}.")
+    return " ".join(sentences)
+
+
+def _describe_finds(counts: ClassCounts) -> str:
+    return f"{counts.right:,} of {counts.examples:,} with {counted(counts.answers - counts.right, 'false alarm')}"
