@@ -263,6 +263,7 @@ export const Comparison = record({
   is_worse: orElse(flag, false),
   summary: anyText,
   interface_change: optional(InterfaceChange),
+  threshold_change: optional(anyText),
 });
 export type Comparison = Read<typeof Comparison>;
 
