@@ -25,7 +25,7 @@ MOVED: Final = {
     "edgetrain.client.federation": "edgetrain.sdk.cloud.federation",
     "edgetrain.client.following": "edgetrain.sdk.runs.following",
     "edgetrain.client.importing": "edgetrain.sdk.data.importing",
-    "edgetrain.client.models": "edgetrain.sdk.models.registry",
+    "edgetrain.client.models": "edgetrain.sdk.models.sources",
     "edgetrain.client.runs": "edgetrain.sdk.runs.records",
     "edgetrain.client.schemas": "edgetrain.sdk.schemas",
     "edgetrain.client.trainings": "edgetrain.sdk.runs.trainings",
