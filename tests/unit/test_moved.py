@@ -76,7 +76,7 @@ def test_an_earlier_name_imports_the_same_module(earlier, current):
 def test_an_earlier_name_does_not_hide_a_package_of_today():
     from edgetrain.client import models
 
-    assert models.__name__ == "edgetrain.sdk.models.registry"
+    assert models.__name__ == "edgetrain.sdk.models.sources"
     assert importlib.import_module("edgetrain.sdk").models.__name__ == "edgetrain.sdk.models"
 
 

@@ -37,7 +37,7 @@ def write_task(name: str, line: str, *options: str) -> str:
     data = ("--csv", "old.csv", "--label-column", "state", "--clients", "3")
     run("data", "import", "--task", name, *data, *options)
     file = Path(f"{name}.py")
-    file.write_text(re.sub(r"(?m)^(class_weight|thresholds) = .*\n", "", file.read_text()) + f"\n{line}\n")
+    file.write_text(re.sub(r"(?m)^(class_weight|class_thresholds) = .*\n", "", file.read_text()) + f"\n{line}\n")
     run("data", "import", "--task", file.name, *data)
     return file.name
 
